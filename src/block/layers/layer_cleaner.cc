@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kPauseAfterFailedCleaning = seconds(10);
 // Each try pauses the layer's readers, whose requests may be waiting for an unavailable group.
 constexpr Duration kPauseAfterPartialEmptying = seconds(600);
+constexpr size_t kLongQueue = 16;
 
 Result<void> unlink_layer(CatalogEdit& edit, LayerId layer) {
   const auto found = edit.next().layers.find(layer);
@@ -139,6 +140,8 @@ Task<Result<void>> LayerCleaner::clean_all(CancelToken token) {
   Result<void> first_error;
   std::set<std::pair<control::PoolId, std::optional<engine::Window>>> lagging;
   const std::vector<LayerId> layers = pending_layers();
+  // Snapshots that are deleted faster than the scheduler admits would fill the pool.
+  yields_ = layers.size() < kLongQueue;
   // The youngest first: those without children need no clones.
   for (const LayerId layer : std::views::reverse(layers)) {
     if (token.cancelled()) co_return Error(token.reason());
@@ -276,7 +279,7 @@ Task<Result<bool>> LayerCleaner::hand_down(LayerId layer, CancelToken token) {
 }
 
 Task<Result<void>> LayerCleaner::delete_chunk(engine::ChunkId chunk, uint64_t loss, CancelToken token) {
-  CO_TRY(co_await client_.await_turn(client::Client::kDeleteBytes, token));
+  if (yields_) CO_TRY(co_await client_.await_turn(client::Client::kDeleteBytes, token));
   CO_TRY(check_single_catalog(client_.map()));
   // That may have undone the chunk's clones, or the backup.
   if (backup_.is_outdated() || client::last_loss(client_, client_.group_of_chunk(chunk)) > loss)

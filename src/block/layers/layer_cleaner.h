@@ -100,6 +100,7 @@ class LayerCleaner {
   LayerWalker walker_;
   Semaphore backup_lock_;
   Event work_;
+  bool yields_ = true;  // to clients
 };
 
 }  // namespace cairn::block

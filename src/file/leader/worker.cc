@@ -265,8 +265,8 @@ Task<Result<void>> Worker::sweep_history() {
 }
 
 // A survivor only leaves the queue. The check for orphans deletes it once no file needs it.
-Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* result) {
-  *result = co_await context_.client.await_turn(client::Client::kDeleteBytes, context_.cancel);
+Task<void> Worker::delete_chunk(Id128 chunk, bool yields, Result<void>* result) {
+  if (yields) *result = co_await context_.client.await_turn(client::Client::kDeleteBytes, context_.cancel);
   if (!*result) co_return;
   const Result<bool> survives = co_await survivors_.is_survivor(chunk);
   if (!survives) {
@@ -304,9 +304,11 @@ Task<Result<void>> Worker::delete_scheduled(std::string begin, std::string end) 
     co_await await_copies();
     co_await probe_groups(page);
     std::vector<Result<void>> deleted(page.items.size());
+    // Clients that delete faster than the scheduler admits would fill the pool.
+    const bool yields = !page.more;
     Scope deletes(context_.loop);
     for (size_t i = 0; i < deleted.size(); ++i) {
-      deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(page.items[i].key), &deleted[i]);
+      deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(page.items[i].key), yields, &deleted[i]);
       if (deletes.running() == kDeletesAtOnce) co_await deletes.join();
     }
     co_await deletes.join();
