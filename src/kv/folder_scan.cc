@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "base/assert.h"
 #include "kv/prefix_store.h"
 
 namespace cairn::kv {
@@ -22,7 +21,7 @@ std::string folder_of(const std::string& key, const Delimiter& delimiter) {
 Task<Result<ScanResult>> scan_folders(Loop& loop, std::function<Task<Result<ScanResult>>(ScanOptions)> scan,
                                       ScanOptions options) {
   const Delimiter delimiter = std::exchange(options.delimiter, {});
-  ASSERT(!delimiter.text.empty());
+  if (delimiter.text.empty()) co_return co_await scan(std::move(options));
   ScanResult result;
   size_t bytes = 0;
   ScanOptions step = options;

@@ -324,8 +324,6 @@ Task<Result<kv::ScanResult>> Group::kv_scan(kv::ScanOptions options, CancelToken
   const UnderWay under_way(*this);
   CO_TRY(co_await before_key_read(cancel));
   const uint64_t began = tenure();
-  if (options.delimiter.text.empty())
-    co_return checked(or_elsewhere(co_await scan_readable_keys(std::move(options))), began);
   const auto step = [this](kv::ScanOptions part) { return scan_readable_keys(std::move(part)); };
   co_return checked(or_elsewhere(co_await kv::scan_folders(context_.loop, step, std::move(options))), began);
 }
