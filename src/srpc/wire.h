@@ -46,8 +46,6 @@ inline constexpr uint8_t kMaxWindowShift = 4;
 // A memory block: 16 bytes for each piece, those of the data before those for the reply, and how many there are.
 inline constexpr size_t kMaxPieces = 64;
 inline constexpr size_t kMaxMemoryBlock = 16 * kMaxPieces + 4;
-// Everything in front of the data, at its largest.
-inline constexpr size_t kMaxPrefix = kHeaderBytes + kMaxMetadata + kMaxMemoryBlock + 4 + 4 * (kMaxData / kCrcPage);
 
 enum class Kind : uint8_t {
   hello = 1,        // client's first message: HelloBody

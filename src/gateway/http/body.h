@@ -32,12 +32,10 @@ class Body final : public ByteSource {
   Task<Result<size_t>> receive(std::span<std::byte> out) override;
   std::optional<uint64_t> remaining() const override;
 
-  bool used() const { return used_; }
   // Everything was taken, trailers included: the next request can follow.
   bool complete() const { return state_ == State::end; }
   // The first error, after which nothing more can be read: ok, closed, timed_out, cancelled, protocol_error, too_large.
   Errc failure() const { return failure_; }
-  std::string_view failure_message() const { return failure_message_; }
 
  private:
   enum class State : uint8_t {

@@ -26,7 +26,6 @@ class ServerMetrics {
   Counter& bytes_sent;
   void closed(CloseReason reason) { closed_[static_cast<size_t>(reason)]->add(); }
   void answered(Method method, int status, Duration took);
-  uint64_t closed_count(CloseReason reason) const { return closed_[static_cast<size_t>(reason)]->value(); }
 
  private:
   static constexpr size_t kClasses = static_cast<size_t>(MethodClass::count_);

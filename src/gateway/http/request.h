@@ -79,8 +79,6 @@ class Request {
   std::string_view host() const { return head().host; }
   std::string_view peer() const { return parts_.peer; }
   bool is_tls() const { return parts_.tls; }
-  // "https://host", for links back to this server.
-  std::string origin() const { return std::string(is_tls() ? "https://" : "http://").append(host()); }
 
   // Nothing for a chunked body.
   std::optional<uint64_t> content_length() const {

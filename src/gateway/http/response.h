@@ -55,16 +55,12 @@ class ResponseWriter {
   // After begin(): writes `prefix`, and as much of `piece` as the client takes within `time`. Returns the rest of it.
   virtual Task<Result<mem::BufChain>> write_within(Duration time, std::string prefix, mem::BufChain piece) = 0;
   virtual Task<Result<void>> finish() = 0;
-  // Sends what is held back, e.g. the head before the first piece is there.
-  virtual Task<Result<void>> flush() = 0;
 
   // True once the head can't be changed any more.
   virtual bool started() const = 0;
   // Ends the connection short of the announced end, so that the client can't take the body for complete. What a handler
   // does when a later piece of a body turns out unreadable; also what happens when it returns without finish().
   virtual void abort() = 0;
-  // Closes the connection after this response.
-  virtual void close_after() = 0;
   // Body bytes sent so far, for logs.
   virtual uint64_t body_bytes() const = 0;
 

@@ -36,7 +36,6 @@ class Wire final : public ByteSource {
   // For heads: the limit is whatever was set last.
   void set_read_limit(Time at) { read_guard_.set_limit(at); }
   void cancel_reads(Errc reason) { read_guard_.cancel(reason); }
-  CancelToken read_token() { return read_guard_.token(); }
   Task<Result<size_t>> peek_head(std::span<std::byte> out) { return stream_->peek(out, read_guard_.token()); }
   Task<Result<void>> take_head(std::span<std::byte> out);
   // A new request: its body starts with a fresh allowance of waiting.

@@ -14,7 +14,7 @@ constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 }  // namespace
 
 bool Writer::must_close() const {
-  if (close_ || !setup_.head->keep_alive || setup_.stopping || framing_ == Framing::until_close) return true;
+  if (!setup_.head->keep_alive || setup_.stopping || framing_ == Framing::until_close) return true;
   if (body_ == nullptr || body_->complete()) return false;
   if (body_->failure() != Errc::ok) return true;
   // A client that waits for "100 Continue" may or may not send the body now: only closing is unambiguous.
@@ -151,12 +151,6 @@ Task<Result<mem::BufChain>> Writer::write_within(Duration time, std::string pref
   failed_ = !sent;
   CO_TRY(sent);
   co_return piece;
-}
-
-Task<Result<void>> Writer::flush() {
-  auto sent = co_await put(pending_, {});
-  pending_.clear();
-  co_return sent;
 }
 
 Task<Result<void>> Writer::finish() {

@@ -35,10 +35,8 @@ class Writer final : public ResponseWriter, public BodyGate {
   Task<Result<void>> write(std::string piece) override;
   Task<Result<mem::BufChain>> write_within(Duration time, std::string prefix, mem::BufChain piece) override;
   Task<Result<void>> finish() override;
-  Task<Result<void>> flush() override;
   bool started() const override { return state_ != State::fresh; }
   void abort() override { aborted_ = true; }
-  void close_after() override { close_ = true; }
   uint64_t body_bytes() const override { return body_bytes_; }
 
   // BodyGate: "100 Continue", if the client waits for it and the answer hasn't begun.

@@ -45,7 +45,6 @@ class ServerMetrics {
   void authenticated(DhGroup group) { authenticated_[static_cast<size_t>(group)]->add(); }
   void closed(CloseReason reason) { closed_[static_cast<size_t>(reason)]->add(); }
   void answered(CommandKind kind, bool ok, Duration took);
-  uint64_t closed_count(CloseReason reason) const { return closed_[static_cast<size_t>(reason)]->value(); }
 
  private:
   static constexpr size_t kKinds = static_cast<size_t>(CommandKind::count_);

@@ -93,7 +93,6 @@ Result<void> Device::register_all(Role role, std::span<const std::span<std::byte
       return explain(registered.error()).with_context(fmt::format("registering {}", format_size(piece.size())));
     }
     regions_.push_back({piece, role, *std::move(registered)});
-    registered_bytes_ += piece.size();
   }
   domains_[static_cast<size_t>(role)] = *std::move(domain);
   return {};

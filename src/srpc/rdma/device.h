@@ -69,8 +69,6 @@ class Device {
   };
   // Of a piece of the registered memory; nullopt: it isn't any.
   std::optional<Keys> keys(Role role, std::span<const std::byte> memory) const;
-  size_t registered_bytes() const { return registered_bytes_; }
-  size_t regions() const { return regions_.size(); }
 
   // "mlx5_0 port 1: ibv_create_qp: Cannot allocate memory; ..."
   Error explain(const VerbError& error) const;
@@ -92,7 +90,6 @@ class Device {
   DeviceLimits limits_;
   std::unique_ptr<VerbsDomain> domains_[2];
   std::vector<Region> regions_;  // destroyed before the domains
-  size_t registered_bytes_ = 0;
 };
 
 // All that can be opened, in the order given; for those that can't, a line each in `problems`. No `wanted`: every port

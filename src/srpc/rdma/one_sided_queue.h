@@ -55,7 +55,6 @@ class OneSidedQueue {
 
   // Some transfer to the client isn't posted yet: what the stream sends now would overtake it.
   bool holds_push() const { return pushes_waiting_ > 0; }
-  bool idle() const { return ops_.empty(); }
 
  private:
   struct Run {

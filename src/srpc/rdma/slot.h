@@ -73,8 +73,6 @@ class Credits {
     posted_ = posted;
   }
   uint16_t posted() const { return posted_; }
-  uint16_t left() const { return left_; }
-  uint16_t owed() const { return owed_; }
 
  private:
   uint16_t posted_;

@@ -9,7 +9,6 @@
 
 namespace cairn::nfs::v3 {
 
-inline constexpr uint32_t kGetAcl = 1;
 inline constexpr uint32_t kSetAcl = 2;
 inline constexpr uint32_t kAclProcedures = 3;
 
