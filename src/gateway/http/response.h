@@ -7,7 +7,7 @@
 // or in pieces, with a length or chunked:
 //
 //   CO_TRY(co_await response.begin(info.size));
-//   while (...) CO_TRY(co_await response.write(std::move(chain)));
+//   while (...) CO_TRY(co_await response.write(std::move(piece)));
 //   co_await response.finish();
 //
 // The answer to HEAD has the same head and no body: bodies that are passed here are dropped then.
@@ -50,7 +50,6 @@ class ResponseWriter {
   // The head goes out with the first piece. Errors mean that the client is gone or too slow: return.
   virtual Task<Result<void>> begin(uint64_t content_length) = 0;
   virtual Task<Result<void>> begin_chunked() = 0;
-  virtual Task<Result<void>> write(mem::BufChain piece) = 0;
   virtual Task<Result<void>> write(std::string piece) = 0;
   // After begin(): writes `prefix`, and as much of `piece` as the client takes within `time`. Returns the rest of it.
   virtual Task<Result<mem::BufChain>> write_within(Duration time, std::string prefix, mem::BufChain piece) = 0;

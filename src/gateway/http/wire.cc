@@ -69,9 +69,8 @@ void Wire::offer(const mem::BufChain& chain, size_t offset, size_t size) {
   mem::offer_payload(options_.zero_copy, *stream_, chain.slice(offset, size));
 }
 
-Task<Result<void>> Wire::send(std::string_view text, const mem::BufChain& chain, std::string_view tail) {
-  const auto vector = [](std::string_view bytes) { return iovec{const_cast<char*>(bytes.data()), bytes.size()}; };
-  const uint64_t total = text.size() + chain.size() + tail.size();
+Task<Result<void>> Wire::send(std::string_view text, const mem::BufChain& chain) {
+  const uint64_t total = text.size() + chain.size();
   write_guard_.set_limit(loop_.now() + options_.stall_time +
                          seconds(static_cast<int64_t>(total / options_.send_bytes_per_second)));
   std::array<iovec, kVectors> vectors;
@@ -79,15 +78,14 @@ Task<Result<void>> Wire::send(std::string_view text, const mem::BufChain& chain,
   bool text_left = !text.empty();
   do {
     size_t n = 0;
-    if (text_left) vectors[n++] = vector(text);
+    if (text_left) vectors[n++] = {const_cast<char*>(text.data()), text.size()};
     text_left = false;
     // One entry stays free for the tail.
     const size_t first = n;
-    n += chain.to_iovecs(std::span(vectors).subspan(first, kVectors - 1 - first), skip);
+    n += chain.to_iovecs(std::span(vectors).subspan(first), skip);
     const size_t begin = skip;
     for (size_t i = first; i < n; ++i) skip += vectors[i].iov_len;
     offer(chain, begin, skip - begin);
-    if (skip == chain.size() && !tail.empty()) vectors[n++] = vector(tail);
     CO_TRY(co_await stream_->send_all(std::span(vectors).first(n), write_guard_.token()));
   } while (skip < chain.size());
   write_guard_.clear_limit();

@@ -45,8 +45,8 @@ class Wire final : public ByteSource {
     read_guard_.clear_limit();
   }
 
-  // `text` then `chain`, gathered into as few calls as the kernel takes, then `tail`.
-  Task<Result<void>> send(std::string_view text, const mem::BufChain& chain, std::string_view tail = {});
+  // `text` then `chain`, gathered into as few calls as the kernel takes.
+  Task<Result<void>> send(std::string_view text, const mem::BufChain& chain);
   // Stops after `time`, and removes from both what was sent.
   Task<Result<void>> send_within(Duration time, std::string& text, mem::BufChain& chain);
   // The last send has stopped early, so TLS may still have records for the next one.

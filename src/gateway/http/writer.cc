@@ -47,10 +47,10 @@ void Writer::make_head(Framing framing, uint64_t content_length) {
   pending_ += "\r\n";
 }
 
-Task<Result<void>> Writer::put(std::string_view text, const mem::BufChain& chain, std::string_view tail) {
+Task<Result<void>> Writer::put(std::string_view text, const mem::BufChain& chain) {
   if (failed_) co_return Error(Errc::closed, "the connection has already failed");
-  if (text.empty() && chain.empty() && tail.empty() && !setup_.wire->was_interrupted()) co_return Result<void>();
-  auto sent = co_await setup_.wire->send(text, chain, tail);
+  if (text.empty() && chain.empty() && !setup_.wire->was_interrupted()) co_return Result<void>();
+  auto sent = co_await setup_.wire->send(text, chain);
   if (!sent) failed_ = true;
   co_return sent;
 }
@@ -99,26 +99,6 @@ Task<Result<void>> Writer::begin(uint64_t content_length) {
 Task<Result<void>> Writer::begin_chunked() {
   make_head(Framing::chunked, 0);
   co_return Result<void>();
-}
-
-Task<Result<void>> Writer::write(mem::BufChain piece) {
-  ASSERT(state_ == State::body);
-  if (piece.empty()) co_return Result<void>();
-  if (framing_ == Framing::length) {
-    ASSERT(piece.size() <= left_);
-    left_ -= piece.size();
-  }
-  std::string_view tail;
-  if (is_head()) {
-    piece.clear();
-  } else if (framing_ == Framing::chunked) {
-    fmt::format_to(std::back_inserter(pending_), "{:x}\r\n", piece.size());
-    tail = "\r\n";
-  }
-  body_bytes_ += piece.size();
-  auto sent = co_await put(pending_, piece, tail);
-  pending_.clear();
-  co_return sent;
 }
 
 Task<Result<void>> Writer::write(std::string piece) {

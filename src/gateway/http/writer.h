@@ -31,7 +31,6 @@ class Writer final : public ResponseWriter, public BodyGate {
   Task<Result<void>> send_head_only(uint64_t content_length) override;
   Task<Result<void>> begin(uint64_t content_length) override;
   Task<Result<void>> begin_chunked() override;
-  Task<Result<void>> write(mem::BufChain piece) override;
   Task<Result<void>> write(std::string piece) override;
   Task<Result<mem::BufChain>> write_within(Duration time, std::string prefix, mem::BufChain piece) override;
   Task<Result<void>> finish() override;
@@ -56,7 +55,7 @@ class Writer final : public ResponseWriter, public BodyGate {
   // Fixes the head into pending_.
   void make_head(Framing framing, uint64_t content_length);
   bool must_close() const;
-  Task<Result<void>> put(std::string_view text, const mem::BufChain& chain, std::string_view tail = {});
+  Task<Result<void>> put(std::string_view text, const mem::BufChain& chain);
   bool is_head() const { return setup_.head->method == Method::head; }
 
   Setup setup_;
