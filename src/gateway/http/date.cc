@@ -7,6 +7,7 @@
 #include <chrono>
 
 #include "base/assert.h"
+#include "base/decimal.h"
 
 namespace cairn::http {
 namespace {
@@ -22,12 +23,7 @@ chrono::year_month_day date_of(int year, int month, int day) { return chrono::ye
 // Reads exactly `digits` digits at `at`.
 std::optional<int> number(std::string_view text, size_t at, size_t digits) {
   if (at + digits > text.size()) return std::nullopt;
-  int value = 0;
-  for (size_t i = at; i < at + digits; ++i) {
-    if (text[i] < '0' || text[i] > '9') return std::nullopt;
-    value = value * 10 + (text[i] - '0');
-  }
-  return value;
+  return parse_decimal<uint16_t>(text.substr(at, digits));
 }
 
 std::optional<int> month_number(std::string_view text) {

@@ -5,8 +5,9 @@
 #include <boost/beast/http/status.hpp>
 
 #include <algorithm>
-#include <charconv>
+#include <array>
 
+#include "base/decimal.h"
 #include "gateway/http/response.h"
 
 namespace cairn::http {
@@ -16,19 +17,11 @@ namespace beast = boost::beast::http;
 
 constexpr std::string_view view(boost::beast::string_view text) { return {text.data(), text.size()}; }
 
-constexpr struct {
-  std::string_view text;
-  Method method;
-} kMethods[] = {
-    {"GET", Method::get},   {"HEAD", Method::head},  {"PUT", Method::put},
-    {"POST", Method::post}, {"DELETE", Method::del}, {"OPTIONS", Method::options},
-};
-
 Method method_of(std::string_view text) {
-  for (const auto& entry : kMethods) {
-    if (entry.text == text) return entry.method;
-  }
-  return Method::other;
+  // In the order of Method, whose last value stands for all others.
+  static constexpr std::array<std::string_view, 6> kNames = {"GET", "HEAD", "PUT", "POST", "DELETE", "OPTIONS"};
+  static_assert(kNames.size() == static_cast<size_t>(Method::other));
+  return static_cast<Method>(std::ranges::find(kNames, text) - kNames.begin());
 }
 
 // Collects views only. Beast's own decisions on framing aren't used: frame() below decides by stricter rules.
@@ -68,12 +61,6 @@ class Collector final : public beast::basic_parser<true> {
   bool too_many_ = false;
 };
 
-// Digits only: no sign, no list, no space.
-bool parse_length(std::string_view text, uint64_t& out) {
-  if (text.empty() || text.size() > 19 || text.find_first_not_of("0123456789") != std::string_view::npos) return false;
-  return std::from_chars(text.data(), text.data() + text.size(), out).ec == std::errc();
-}
-
 std::optional<HeadError> frame(RequestHead& head) {
   const size_t lengths = head.headers.count("content-length");
   const size_t encodings = head.headers.count("transfer-encoding");
@@ -86,9 +73,10 @@ std::optional<HeadError> frame(RequestHead& head) {
     }
     head.framing = RequestHead::Framing::chunked;
   } else if (lengths == 1) {
-    if (!parse_length(head.headers.value("content-length"), head.content_length)) {
-      return HeadError{400, "Content-Length is not a number"};
-    }
+    const std::string_view text = head.headers.value("content-length");
+    const std::optional<uint64_t> length = parse_decimal(text);  // Digits only: no sign, no list, no space.
+    if (!length || text.size() > 19) return HeadError{400, "Content-Length is not a number"};
+    head.content_length = *length;
     head.framing = RequestHead::Framing::length;
   }
   return std::nullopt;

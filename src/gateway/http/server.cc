@@ -40,23 +40,16 @@ void Server::serve(std::unique_ptr<Stream> stream) {
     metrics_->closed(stopping_ ? CloseReason::stopped : CloseReason::too_many);
     return;
   }
-  ++connections_;
-  if (connections_ > options_.max_connections) {
-    scope_.spawn(&Server::refuse, this, std::move(stream));
-  } else {
-    scope_.spawn(&Server::run, this, std::move(stream));
-  }
+  scope_.spawn(&Server::run, this, std::move(stream));
 }
 
 Task<void> Server::run(std::unique_ptr<Stream> stream) {
   Connection connection(*this, std::move(stream));
-  co_await connection.run();
-  --connections_;
-}
-
-Task<void> Server::refuse(std::unique_ptr<Stream> stream) {
-  Connection connection(*this, std::move(stream));
-  co_await connection.refuse(503, "too many connections: try again later");
+  if (++connections_ > options_.max_connections) {
+    co_await connection.refuse(503, "too many connections: try again later");
+  } else {
+    co_await connection.run();
+  }
   --connections_;
 }
 

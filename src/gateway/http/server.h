@@ -111,7 +111,6 @@ class Server {
   friend class Connection;
 
   Task<void> run(std::unique_ptr<Stream> stream);
-  Task<void> refuse(std::unique_ptr<Stream> stream);
 
   Context context_;
   Options options_;
