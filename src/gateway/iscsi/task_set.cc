@@ -246,8 +246,7 @@ Task<Result<void>> TaskSet::wait_for_data(Entry& task) {
 Task<scsi::Reply> TaskSet::perform(Entry& task) {
   if (task.awaited != nullptr) {
     const auto bytes = medium_bytes(task.admission, {task.pdu.cdb}, task.awaited->info().block_bytes);
-    const auto turn = co_await task.awaited->wait_for_turn(bytes.value_or(0), task.cancel);
-    if (!turn) co_return turn.error();
+    CO_TRY(co_await task.awaited->wait_for_turn(bytes.value_or(0), task.cancel));
   }
   if (task.staged) CO_TRY(co_await unstage(task));
   if (!task.transfer.complete()) CO_TRY(co_await gather(task));

@@ -10,11 +10,7 @@
 namespace cairn::scsi {
 namespace {
 
-struct Bytes {
-  uint64_t offset;
-  uint64_t length;
-};
-Bytes bytes_of(const Call& call) {
+block::Range bytes_of(const Call& call) {
   const Extent extent = extent_of(call.cdb);
   const uint64_t block = call.volume->info().block_bytes;
   return {extent.lba * block, extent.blocks * block};
@@ -27,13 +23,12 @@ Sense miscompare(size_t offset) {
 }
 
 // Reads in pieces of at most a transfer, only to see that it can be read.
-Task<Reply> look_at(Call& call, Bytes range) {
+Task<Reply> look_at(Call& call, block::Range range) {
   while (range.length > 0) {
     const auto n = static_cast<uint32_t>(std::min<uint64_t>(range.length, block::Volume::kMaxTransfer));
     CO_TRY(co_await take_turn(call, *call.volume, n));
     if (!may_use(call.nexus, *call.volume, Access::reads)) co_return Status::reservation_conflict;
-    const auto data = co_await call.volume->read(range.offset, n, call.context);
-    if (!data) co_return data.error();
+    CO_TRY(co_await call.volume->read(range.offset, n, call.context));
     range.offset += n;
     range.length -= n;
   }
@@ -43,18 +38,16 @@ Task<Reply> look_at(Call& call, Bytes range) {
 }  // namespace
 
 Task<Reply> read(Call& call) {
-  const Bytes range = bytes_of(call);
+  const block::Range range = bytes_of(call);
   if (range.length > block::Volume::kMaxTransfer) co_return invalid_field(call.cdb.opcode() == 0x28 ? 7 : 10);
   if (range.length == 0) co_return Reply();
-  auto data = co_await call.volume->read(range.offset, static_cast<uint32_t>(range.length), call.context);
-  if (!data) co_return data.error();
-  co_return Reply(*std::move(data));
+  CO_TRY(auto data, co_await call.volume->read(range.offset, static_cast<uint32_t>(range.length), call.context));
+  co_return Reply(std::move(data));
 }
 
 Task<Reply> write(Call& call) {
   if (call.data_out.empty()) co_return Reply();
-  const auto written = co_await call.volume->write(bytes_of(call).offset, std::move(call.data_out), call.context);
-  if (!written) co_return written.error();
+  CO_TRY(co_await call.volume->write(bytes_of(call).offset, std::move(call.data_out), call.context));
   co_return Reply();
 }
 
@@ -64,18 +57,16 @@ Task<Reply> write_and_verify(Call& call) {
   const auto length = static_cast<uint32_t>(call.data_out.size());
   const bool compares = (call.cdb.u8(1) & 0x06) != 0;
   mem::BufChain data = compares ? call.data_out : mem::BufChain();
-  const auto written = co_await call.volume->write(offset, std::move(call.data_out), call.context);
-  if (!written) co_return written.error();
+  CO_TRY(co_await call.volume->write(offset, std::move(call.data_out), call.context));
   move_to_heap(call.pool, data);
-  const auto there = co_await call.volume->read(offset, length, call.context);
-  if (!there) co_return there.error();
+  CO_TRY(const auto there, co_await call.volume->read(offset, length, call.context));
   if (!compares) co_return Reply();
-  if (const auto at = mem::first_difference(data, *there)) co_return miscompare(*at);
+  if (const auto at = mem::first_difference(data, there)) co_return miscompare(*at);
   co_return Reply();
 }
 
 Task<Reply> verify(Call& call) {
-  const Bytes range = bytes_of(call);
+  const block::Range range = bytes_of(call);
   const unsigned compared = call.cdb.u8(1) >> 1 & 3;
   if (compared == 2) co_return invalid_field(1);
   if (compared == 0) co_return co_await look_at(call, range);
@@ -86,9 +77,8 @@ Task<Reply> verify(Call& call) {
     const uint64_t n = compared == 1 ? range.length : call.data_out.size();
     CO_TRY(co_await take_turn(call, *call.volume, n));
     if (!may_use(call.nexus, *call.volume, Access::reads)) co_return Status::reservation_conflict;
-    const auto there = co_await call.volume->read(range.offset + done, static_cast<uint32_t>(n), call.context);
-    if (!there) co_return there.error();
-    if (const auto at = mem::first_difference(call.data_out, *there)) co_return miscompare(done + *at);
+    CO_TRY(const auto there, co_await call.volume->read(range.offset + done, static_cast<uint32_t>(n), call.context));
+    if (const auto at = mem::first_difference(call.data_out, there)) co_return miscompare(done + *at);
     done += n;
   }
   co_return Reply();
@@ -120,13 +110,11 @@ Task<Reply> or_write(Call& call) {
     const auto n = static_cast<uint32_t>(std::min<uint64_t>(to_boundary, call.data_out.size()));
     const mem::BufChain mask = call.data_out.split_front(n);
     for (;;) {
-      auto before = co_await call.volume->read(offset, n, call.context);
-      if (!before) co_return before.error();
-      auto update = co_await bitwise_or(call.pool, *std::move(before), mask, call.context.cancel);
-      if (!update) co_return update.error();
+      CO_TRY(auto before, co_await call.volume->read(offset, n, call.context));
+      CO_TRY(auto update, co_await bitwise_or(call.pool, std::move(before), mask, call.context.cancel));
       if (!may_use(call.nexus, *call.volume, Access::writes)) co_return Status::reservation_conflict;
-      const auto written = co_await call.volume->compare_and_write(offset, std::move(update->before),
-                                                                   std::move(update->after), call.context);
+      const auto written = co_await call.volume->compare_and_write(offset, std::move(update.before),
+                                                                   std::move(update.after), call.context);
       if (written) break;
       if (written.code() != Errc::condition_failed) co_return written.error();
     }

@@ -33,9 +33,7 @@ Task<Reply> write_same(Call& call) {
   const bool discard = (call.cdb.u8(1) & 0x08) != 0;
   if (mem::is_zero(call.data_out)) {
     call.data_out.clear();
-    const auto done =
-        discard ? co_await call.volume->discard(range, call.context) : co_await call.volume->zero(range, call.context);
-    if (!done) co_return done.error();
+    CO_TRY(co_await (discard ? call.volume->discard(range, call.context) : call.volume->zero(range, call.context)));
     co_return Reply();
   }
   move_to_heap(call.pool, call.data_out);
@@ -45,8 +43,7 @@ Task<Reply> write_same(Call& call) {
     // Anew each time: who waits for a turn holds no memory.
     CO_TRY(mem::BufChain pattern, co_await repeat(call.pool, call.data_out, n, call.context.cancel));
     if (!may_use(call.nexus, *call.volume, Access::writes)) co_return Status::reservation_conflict;
-    const auto written = co_await call.volume->write(range.offset, std::move(pattern), call.context);
-    if (!written) co_return written.error();
+    CO_TRY(co_await call.volume->write(range.offset, std::move(pattern), call.context));
     range.offset += n;
     range.length -= n;
   }
@@ -78,8 +75,7 @@ Task<Reply> unmap(Call& call) {
   }
   for (const block::Range& range : ranges) {
     if (!may_use(call.nexus, *call.volume, Access::writes)) co_return Status::reservation_conflict;
-    const auto done = co_await call.volume->discard(range, call.context);
-    if (!done) co_return done.error();
+    CO_TRY(co_await call.volume->discard(range, call.context));
   }
   co_return Reply();
 }
@@ -93,14 +89,13 @@ Task<Reply> get_lba_status(Call& call) {
   if (allocation_length < 24) co_return invalid_field(10);
   const uint64_t rest = info.bytes - lba * block;
   block::Range range{.offset = lba * block, .length = std::min(rest, kMaxLookedAt)};
-  auto mapped = co_await call.volume->mapped(range, call.context);
-  if (!mapped) co_return mapped.error();
-  if (mapped->empty() && range.length < rest) {
+  CO_TRY(auto mapped, co_await call.volume->mapped(range, call.context));
+  if (mapped.empty() && range.length < rest) {
     const block::Range wider{.offset = range.offset, .length = std::min(rest, kMaxLookedAtInHole)};
     // If a group is away, the short answer is still true.
     if (auto more = co_await call.volume->mapped(wider, call.context)) {
       range = wider;
-      mapped = std::move(more);
+      mapped = *std::move(more);
     }
   }
 
@@ -113,7 +108,7 @@ Task<Reply> get_lba_status(Call& call) {
     out.u64(from / block).u32(static_cast<uint32_t>((to - from) / block)).u8(status).zeroes(3);
   };
   uint64_t at = range.offset;
-  for (const block::Range& data : *mapped) {
+  for (const block::Range& data : mapped) {
     put(at, data.offset, kDeallocated);
     put(data.offset, data.end(), kMapped);
     at = data.end();
