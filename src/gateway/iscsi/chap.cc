@@ -1,6 +1,5 @@
 #include "gateway/iscsi/chap.h"
 
-#include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include <array>
@@ -30,10 +29,6 @@ std::string chap_response(ChapDigest digest, uint8_t id, std::string_view secret
                     methods[static_cast<size_t>(digest) - 5], nullptr) == 1);
   out.resize(size);
   return out;
-}
-
-bool equal_secrets(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
 }  // namespace cairn::iscsi

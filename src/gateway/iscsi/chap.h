@@ -17,7 +17,5 @@ std::optional<ChapDigest> choose_digest(std::string_view list);
 inline constexpr size_t kChallengeBytes = 32;
 
 std::string chap_response(ChapDigest digest, uint8_t id, std::string_view secret, std::string_view challenge);
-// Takes the same time wherever they differ.
-bool equal_secrets(std::string_view a, std::string_view b);
 
 }  // namespace cairn::iscsi

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 #include <span>
 #include <utility>
+#include "base/sha256.h"
 #include "gateway/iscsi/text.h"
 
 namespace cairn::iscsi {
@@ -25,12 +27,8 @@ std::optional<std::string_view> find(const std::vector<KeyValue>& pairs, std::st
 }
 
 bool list_has(std::string_view list, std::string_view wanted) {
-  while (!list.empty()) {
-    const std::string_view one = list.substr(0, list.find(','));
-    if (one == wanted) return true;
-    list.remove_prefix(std::min(one.size() + 1, list.size()));
-  }
-  return false;
+  return std::ranges::any_of(std::views::split(list, ','),
+                             [wanted](auto one) { return std::string_view(one) == wanted; });
 }
 
 // Keys that say who is who; they may come in either stage.
@@ -191,7 +189,7 @@ Login::Outcome Login::check_response(const std::vector<KeyValue>& pairs, std::st
   if (proof_ != Proof::wants_response)
     return Failure{LoginStatus::initiator_error, "the CHAP messages are out of order"};
   const auto response = parse_binary(*find(pairs, "CHAP_R"));
-  if (!response || !equal_secrets(*response, chap_response(digest_, chap_id_, host_->secret, challenge_))) {
+  if (!response || !equal_secret(*response, chap_response(digest_, chap_id_, host_->secret, challenge_))) {
     return Failure{LoginStatus::authentication_failed, "the CHAP secret is wrong"};
   }
   // What we prove to one connection would let another in (RFC 7143 section 9.2.1).

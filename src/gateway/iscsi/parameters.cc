@@ -55,12 +55,6 @@ constexpr auto kKeys = std::to_array<Key>({
     {"OFMarkInt", Rule::refuse, 0},
 });
 
-std::optional<bool> parse_flag(std::string_view value) {
-  if (value == "Yes") return true;
-  if (value == "No") return false;
-  return std::nullopt;
-}
-
 Negotiated negotiate_number(const Key& key, std::string_view value, SessionParameters& parameters,
                             std::string& answer) {
   const auto theirs = parse_number(value);
@@ -118,10 +112,10 @@ Negotiated negotiate(std::string_view name, std::string_view value, SessionParam
       return choose_checksum(*key, value, parameters, answer);
     case Rule::both:
     case Rule::either: {
-      const auto theirs = parse_flag(value);
-      if (!theirs) return Negotiated::invalid;
+      if (value != "Yes" && value != "No") return Negotiated::invalid;
+      const bool theirs = value == "Yes";
       const bool ours = key->ours != 0;
-      const bool agreed = key->rule == Rule::both ? *theirs && ours : *theirs || ours;
+      const bool agreed = key->rule == Rule::both ? theirs && ours : theirs || ours;
       if (key->flag != nullptr) parameters.*key->flag = agreed;
       answer = agreed ? "Yes" : "No";
       return Negotiated::answered;

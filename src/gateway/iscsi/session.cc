@@ -165,8 +165,8 @@ Result<void> Session::place(PduReader& reader) {
 
 void Session::put(PduReader& reader, TaskSet::Place place) {
   if (reader.header().data_bytes == 0) return;
-  if (place.kind == TaskSet::Place::Kind::memory) {
-    reader.receive_into(std::move(place.memory));
+  if (!place.empty()) {
+    reader.receive_into(std::move(place));
   } else {
     reader.discard();
   }

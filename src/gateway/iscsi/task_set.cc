@@ -178,7 +178,7 @@ bool TaskSet::take_memory(Entry& task, PduReader& reader) {
 
 TaskSet::Place TaskSet::place_for(Entry& task, uint32_t offset, uint32_t bytes) const {
   if (task.data.empty()) return {};
-  return {.kind = Place::Kind::memory, .memory = task.data.slice(offset, bytes)};
+  return task.data.slice(offset, bytes);
 }
 
 void TaskSet::start(const ScsiCommandPdu& pdu) {

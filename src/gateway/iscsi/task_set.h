@@ -61,11 +61,7 @@ class TaskSet {
   ~TaskSet();
 
   // Where the data segment of a PDU goes.
-  struct Place {
-    enum class Kind : uint8_t { nowhere, memory };
-    Kind kind = Kind::nowhere;
-    mem::BufChain memory{};
-  };
+  using Place = mem::BufChain;  // empty: nowhere
 
   // A command's header, whose number was accepted; its data, if it has any, follows in `reader`.
   Result<Place> begin(const ScsiCommandPdu& pdu, PduReader& reader);

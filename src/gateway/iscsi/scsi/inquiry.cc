@@ -1,5 +1,7 @@
 // INQUIRY: what a logical unit is (SPC-4 sections 6.6 and 7.8, SBC-3 section 6.6).
 #include <algorithm>
+
+#include <fmt/format.h>
 #include <array>
 #include <string>
 
@@ -58,9 +60,7 @@ void identification(Call& call, Parameters& out) {
   designator(out, 1, 1, 5, 4);
   out.u16(0).u16(port);
   const std::string target = call.nexus.target().iqn();
-  char suffix[16];
-  (void)snprintf(suffix, sizeof suffix, ",t,0x%04x", port);
-  name_designator(out, 1, target + suffix);
+  name_designator(out, 1, fmt::format("{},t,{:#06x}", target, port));
   name_designator(out, 2, target);
 }
 

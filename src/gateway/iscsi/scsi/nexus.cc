@@ -179,11 +179,8 @@ void Nexus::end_uses(Id128 volume) {
 void Nexus::keep_copy_result(uint8_t list, CopyResult result) { copies_[list] = result; }
 
 std::optional<Nexus::CopyResult> Nexus::take_copy_result(uint8_t list) {
-  const auto at = copies_.find(list);
-  if (at == copies_.end()) return std::nullopt;
-  const CopyResult result = at->second;
-  copies_.erase(at);
-  return result;
+  const auto kept = copies_.extract(list);
+  return kept ? std::optional(kept.mapped()) : std::nullopt;
 }
 
 }  // namespace cairn::scsi

@@ -73,10 +73,7 @@ void put_full_status(Parameters& out, const block::ReservationState& state) {
     out.u64(registrant.key).u32(0).u8(holds ? 1 : 0).u8(holds ? number_of(state.type) : 0).u32(0).u16(port.number);
     const size_t length_at = out.size();
     out.u32(0);
-    Parameters id;
-    put_transport_id(id, port.name);
-    const auto bytes = id.take();
-    out.bytes(bytes);
+    put_transport_id(out, port.name);
     out.set_length_u32(length_at);
   }
 }
@@ -98,32 +95,25 @@ Reply reply_of(const Result<void>& done, const Sense& invalid) {
 
 Task<Reply> reserve_in(Call& call) {
   const block::ReservationState& state = call.volume->reservations();
+  enum InAction : uint8_t { kReadKeys, kReadReservation, kReportCapabilities, kReadFullStatus };
+  const uint8_t action = call.cdb.service_action();
   Parameters out;
-  switch (call.cdb.service_action()) {
-    case 0:  // READ KEYS
-      out.u32(state.generation).u32(0);
-      if (!state.is_spc2()) {
-        for (const block::Registrant& registrant : state.registrants) out.u64(registrant.key);
-      }
-      out.set_length_u32(4);
-      break;
-    case 1: {  // READ RESERVATION
-      out.u32(state.generation).u32(0);
-      if (state.type != Type::none && !state.is_spc2()) {
-        const block::Registrant* holder = is_held_by_all(state.type) ? nullptr : state.find(state.holder);
-        out.u64(holder == nullptr ? 0 : holder->key).u32(0).u8(0).u8(number_of(state.type)).u16(0);
-      }
-      out.set_length_u32(4);
-      break;
-    }
-    case 2:  // REPORT CAPABILITIES
-      put_capabilities(out, state);
-      break;
-    default:  // READ FULL STATUS
-      out.u32(state.generation).u32(0);
-      if (!state.is_spc2()) put_full_status(out, state);
-      out.set_length_u32(4);
+  if (action == kReportCapabilities) {
+    put_capabilities(out, state);
+    co_return Reply(std::move(out), call.cdb.u16(7));
   }
+  out.u32(state.generation).u32(0);
+  if (!state.is_spc2()) {
+    if (action == kReadKeys) {
+      for (const block::Registrant& registrant : state.registrants) out.u64(registrant.key);
+    } else if (action == kReadFullStatus) {
+      put_full_status(out, state);
+    } else if (action == kReadReservation && state.type != Type::none) {
+      const block::Registrant* holder = is_held_by_all(state.type) ? nullptr : state.find(state.holder);
+      out.u64(holder == nullptr ? 0 : holder->key).u32(0).u8(0).u8(number_of(state.type)).u16(0);
+    }
+  }
+  out.set_length_u32(4);
   co_return Reply(std::move(out), call.cdb.u16(7));
 }
 
