@@ -102,19 +102,8 @@ Answer AdminQueue::run_fabrics(const Command& command) {
 Answer AdminQueue::identify(const Command& command) {
   IdentifyResult result = controller_.identify({.structure = static_cast<uint8_t>(command.cdw10 & 0xff),
                                                 .command_set = static_cast<uint8_t>(command.cdw11 >> 24),
-                                                .nsid = command.nsid,
-                                                .controller_id = static_cast<uint16_t>(command.cdw10 >> 16)});
-  switch (result.how) {
-    case IdentifyResult::How::unknown_structure:
-      return answer_to(command, status::invalid_field);
-    case IdentifyResult::How::no_such_namespace:
-      return answer_to(command, status::invalid_namespace);
-    case IdentifyResult::How::outdated:
-      return answer_to(command, status::path_in_transition);
-    case IdentifyResult::How::ok:
-      break;
-  }
-  Answer answer = answer_to(command, status::success);
+                                                .nsid = command.nsid});
+  Answer answer = answer_to(command, result.status);
   answer.bytes = std::move(result.page);
   return answer;
 }

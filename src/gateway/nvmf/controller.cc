@@ -106,7 +106,7 @@ IdentifyResult Controller::identify(const IdentifyRequest& request) {
   // It ignores a scan that fails with a retryable status.
   if ((is_list || request.nsid != 0) && !is_discovery() && !server_.context_.exports.is_current()) {
     if (!rescan_notice_.armed()) server_.context_.loop.arm_in(rescan_notice_, kRescanPoll);
-    return {.how = IdentifyResult::How::outdated};
+    return {status::path_in_transition};
   }
   const bool is_first_list = is_list && !std::exchange(has_listed_namespaces_, true);
   if (visible_ == nullptr || visible_->new_members.empty()) return nvmf::identify(view(), request);
@@ -193,23 +193,19 @@ void Controller::on_silence() {
 
 Answer Controller::property_get(const Command& command) const {
   const bool eight_bytes = (command.cdw10 & 7) == 1;
+  if (eight_bytes != (command.cdw11 == kCapabilitiesProperty)) return answer_to(command, status::invalid_field);
   switch (command.cdw11) {
     case kCapabilitiesProperty:
-      if (!eight_bytes) break;
       return answer_to(command, status::success, capabilities(server_.options_.limits));
     case kVersionProperty:
-      if (eight_bytes) break;
       return answer_to(command, status::success, kNvmeVersion);
     case kConfigurationProperty:
-      if (eight_bytes) break;
       return answer_to(command, status::success, configuration_);
     case kStatusProperty:
-      if (eight_bytes) break;
       return answer_to(command, status::success, status_);
     default:
-      break;
+      return answer_to(command, status::invalid_field);
   }
-  return answer_to(command, status::invalid_field);
 }
 
 Answer Controller::property_set(const Command& command) {

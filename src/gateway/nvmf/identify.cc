@@ -17,7 +17,6 @@ uint16_t ana_group_of(const ControllerView& controller, const block::Volume& vol
   return all_fit || ana_groups(controller).contains(id) ? id : block::Paths::group_of(volume.info().id);
 }
 
-using How = IdentifyResult::How;
 using block::Volume;
 
 constexpr size_t kPageBytes = 4096;
@@ -55,7 +54,7 @@ IdentifyResult controller_page(const ControllerView& controller, const IdentifyR
   page.max_sgl_descriptors = 1;
   if (controller.discovery) {
     page.oaes = 0x80000000;
-    return {How::ok, to_bytes(page)};
+    return {status::success, to_bytes(page)};
   }
   page.cmic = 0x0b;                  // several ports, several controllers, asymmetric access
   page.oaes = 1U << 8 | 1U << 11;    // namespaces and asymmetric access change
@@ -77,7 +76,7 @@ IdentifyResult controller_page(const ControllerView& controller, const IdentifyR
       static_cast<uint32_t>((sizeof(Command) + limits.capsule_data_over(controller.transport)) / 16);
   page.io_response_units = 1;
   page.optional_fabrics_commands = 1;  // Disconnect
-  return {How::ok, to_bytes(page)};
+  return {status::success, to_bytes(page)};
 }
 
 const Volume* find_volume(const ControllerView& controller, uint32_t nsid) {
@@ -89,8 +88,8 @@ const Volume* find_volume(const ControllerView& controller, uint32_t nsid) {
 // An inactive namespace is all zeroes, an invalid ID is an error. So is FFFFFFFFh: the namespaces' block sizes differ,
 // so there is nothing that all have in common.
 IdentifyResult without_volume(uint32_t nsid) {
-  if (nsid == 0 || nsid > kHighestNamespace) return {How::no_such_namespace, {}};
-  return {How::ok, Page(kPageBytes)};
+  if (nsid == 0 || nsid > kHighestNamespace) return {status::invalid_namespace, {}};
+  return {status::success, Page(kPageBytes)};
 }
 
 std::array<uint8_t, 8> eui64_of(const Id128& id) {
@@ -120,11 +119,11 @@ IdentifyResult namespace_page(const ControllerView& controller, const IdentifyRe
   set_bytes(page.nguid, info.id);
   set_bytes(page.eui64, eui64_of(info.id));
   page.format_table[0].block_shift = static_cast<uint8_t>(std::countr_zero(info.block_bytes));
-  return {How::ok, to_bytes(page)};
+  return {status::success, to_bytes(page)};
 }
 
 IdentifyResult namespace_list(const ControllerView& controller, const IdentifyRequest& request) {
-  if (request.nsid >= kAllNamespaces - 1) return {How::no_such_namespace, {}};
+  if (request.nsid >= kAllNamespaces - 1) return {status::invalid_namespace, {}};
   Page list;
   if (controller.target != nullptr) {
     const auto& volumes = controller.target->volumes;
@@ -133,12 +132,12 @@ IdentifyResult namespace_list(const ControllerView& controller, const IdentifyRe
     }
   }
   list.resize(kPageBytes);
-  return {How::ok, std::move(list)};
+  return {status::success, std::move(list)};
 }
 
 IdentifyResult descriptors(const ControllerView& controller, const IdentifyRequest& request) {
   const Volume* volume = find_volume(controller, request.nsid);
-  if (volume == nullptr) return {How::no_such_namespace, {}};
+  if (volume == nullptr) return {status::invalid_namespace, {}};
   Page page;
   const auto add = [&page](uint8_t type, std::span<const uint8_t> id) {
     const uint8_t head[] = {type, static_cast<uint8_t>(id.size()), 0, 0};
@@ -154,7 +153,7 @@ IdentifyResult descriptors(const ControllerView& controller, const IdentifyReque
   add(3, id.bytes);
   add(4, {&nvm_command_set, 1});
   page.resize(kPageBytes);
-  return {How::ok, std::move(page)};
+  return {status::success, std::move(page)};
 }
 
 // Limits of Dataset Management, so that one command doesn't take longer than hosts wait.
@@ -163,7 +162,7 @@ constexpr uint32_t kMaxDiscardBlocks = 1U << 24;  // of a range
 
 // Of the NVM command set 1.0, figures 100 (namespace) and 102 (controller). No limits else but MDTS.
 IdentifyResult command_set_page(const ControllerView& controller, const IdentifyRequest& request) {
-  if (request.command_set != 0) return {How::unknown_structure, {}};
+  if (request.command_set != 0) return {status::invalid_field, {}};
   if (request.structure == 0x05 && find_volume(controller, request.nsid) == nullptr) {
     return without_volume(request.nsid);
   }
@@ -172,11 +171,11 @@ IdentifyResult command_set_page(const ControllerView& controller, const Identify
     page[3] = std::byte{kMaxDiscardRanges};
     for (size_t i = 0; i < 4; ++i) page[4 + i] = std::byte{static_cast<uint8_t>(kMaxDiscardBlocks >> 8 * i)};
   }
-  return {How::ok, std::move(page)};
+  return {status::success, std::move(page)};
 }
 
 IdentifyResult list_of_command_set(const ControllerView& controller, const IdentifyRequest& request) {
-  if (request.command_set != 0) return {How::unknown_structure, {}};
+  if (request.command_set != 0) return {status::invalid_field, {}};
   return namespace_list(controller, request);
 }
 
@@ -192,14 +191,14 @@ IdentifyResult independent_page(const ControllerView& controller, const Identify
   page[5] = static_cast<std::byte>(ana_group >> 8);
   page[8] = std::byte{volume->info().read_only};
   page[14] = std::byte{0x01};  // ready
-  return {How::ok, std::move(page)};
+  return {status::success, std::move(page)};
 }
 
 // Which combinations of command sets there are: the NVM command set alone.
 IdentifyResult command_sets(const ControllerView& /*controller*/, const IdentifyRequest& /*request*/) {
   Page page(kPageBytes);
   page[0] = std::byte{0x01};
-  return {How::ok, std::move(page)};
+  return {status::success, std::move(page)};
 }
 
 struct Structure {
@@ -221,7 +220,7 @@ constexpr Structure kStructures[] = {
 IdentifyResult identify(const ControllerView& controller, const IdentifyRequest& request) {
   const auto* at = std::ranges::find(kStructures, request.structure, &Structure::number);
   if (at == std::end(kStructures) || (controller.discovery && !at->of_discovery)) {
-    return {How::unknown_structure, {}};
+    return {status::invalid_field, {}};
   }
   return at->make(controller, request);
 }

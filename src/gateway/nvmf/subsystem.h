@@ -9,6 +9,7 @@
 
 #include "base/id.h"
 #include "block/exports.h"
+#include "gateway/nvmf/status.h"
 
 namespace cairn::nvmf {
 
@@ -74,10 +75,9 @@ struct IdentifyRequest {
   uint8_t structure = 0;
   uint8_t command_set = 0;
   uint32_t nsid = 0;
-  uint16_t controller_id = 0;
 };
 struct IdentifyResult {
-  enum class How : uint8_t { ok, unknown_structure, no_such_namespace, outdated } how = How::ok;
+  Status status{};
   Page page{};
 };
 IdentifyResult identify(const ControllerView& controller, const IdentifyRequest& request);
