@@ -260,7 +260,6 @@ Task<Answer> IoQueue::write(Request request) {
   const auto length = static_cast<uint32_t>(place.range.length);
   if (!came_along(request, length)) {
     const Status fetched = co_await fetch(request, length, Landing::pool);
-    if (fetched == status::unanswered) co_return answer_to(command, fetched);
     if (!fetched.ok()) co_return end(fetched);
     place = find_again(place, command, Access::write);
   }
@@ -289,7 +288,6 @@ Task<Answer> IoQueue::compare(Request request) {
   const Turn turn(comparing_);
   const auto length = static_cast<uint32_t>(place.range.length);
   const Status fetched = co_await fetch(request, length, Landing::heap);
-  if (fetched == status::unanswered) co_return answer_to(command, fetched);
   if (!fetched.ok()) co_return end(fetched);
   place = find_again(place, command, Access::read);
   if (!place.status.ok()) co_return end(place.status);
@@ -331,7 +329,6 @@ Task<Answer> IoQueue::manage_dataset(Request request) {
     co_return end(status::invalid_sgl_length);
   }
   const Status fetched = co_await fetch(request, command.data.bytes(), Landing::heap);
-  if (fetched == status::unanswered) co_return answer_to(command, fetched);
   if (!fetched.ok()) co_return end(fetched);
   // The other attributes are hints about what will be read and written.
   if ((command.cdw11 & 4) == 0) co_return end(status::success);

@@ -33,11 +33,6 @@ constexpr Shape kShapes[] = {
     {PduType::h2c_data, sizeof(DataHeader), PduFlags::header_digest | PduFlags::data_digest | PduFlags::last, false},
 };
 
-const Shape* find_shape(PduType type) {
-  const auto* at = std::ranges::find(kShapes, type, &Shape::type);
-  return at == std::end(kShapes) ? nullptr : at;
-}
-
 }  // namespace
 
 PduReader::PduReader(mem::Pool& pool, Limits limits)
@@ -78,7 +73,7 @@ PduReader::Step PduReader::read_header() {
   std::memcpy(header_, intake_.front(sizeof(CommonHeader)).data(), sizeof(CommonHeader));
   header_size_ = sizeof(CommonHeader);
   const CommonHeader head = common();
-  if (!check_shape(head)) return Step::failed;
+  if (check_shape(head) == Step::failed) return Step::failed;
   const bool has_digest = digests_.header && head.type != PduType::h2c_term_req;
   const size_t whole = head.hlen + (has_digest ? kDigest : 0);
   if (!intake_.has(whole)) return Step::need_bytes;
@@ -93,7 +88,7 @@ PduReader::Step PduReader::read_header() {
       return fail(FatalError::header_digest, digest, "header digest mismatch");
     }
   }
-  if (!check_lengths(head)) return Step::failed;
+  if (check_lengths(head) == Step::failed) return Step::failed;
   intake_.drop(whole);
   // The digests aren't payload, but lie where its successor's header is received.
   const size_t between = sizeof(CapsuleCmd) + (digests_.header ? kDigest : 0) + (digests_.data ? kDigest : 0);
@@ -105,26 +100,22 @@ PduReader::Step PduReader::read_header() {
   return Step::pdu;
 }
 
-bool PduReader::check_shape(const CommonHeader& head) {
-  const auto wrong = [this](FatalError error, uint32_t at, std::string text) {
-    fail(error, at, std::move(text));
-    return false;
-  };
-  const Shape* shape = find_shape(head.type);
-  if (shape == nullptr) {
-    return wrong(FatalError::invalid_header, 0,
-                 fmt::format("unexpected PDU type {:#x}", static_cast<unsigned>(head.type)));
+PduReader::Step PduReader::check_shape(const CommonHeader& head) {
+  const Shape* shape = std::ranges::find(kShapes, head.type, &Shape::type);
+  if (shape == std::end(kShapes)) {
+    return fail(FatalError::invalid_header, 0,
+                fmt::format("unexpected PDU type {:#x}", static_cast<unsigned>(head.type)));
   }
   if (shape->first == agreed_) {
-    return wrong(FatalError::sequence, 0, agreed_ ? "a second ICReq" : "the first PDU is not an ICReq");
+    return fail(FatalError::sequence, 0, agreed_ ? "a second ICReq" : "the first PDU is not an ICReq");
   }
   if (head.hlen != shape->hlen) {
-    return wrong(FatalError::invalid_header, 2, fmt::format("invalid header length of {} bytes", head.hlen));
+    return fail(FatalError::invalid_header, 2, fmt::format("invalid header length of {} bytes", head.hlen));
   }
-  if ((head.flags & ~shape->flags) != 0) return wrong(FatalError::invalid_header, 1, "invalid flags for this PDU type");
+  if ((head.flags & ~shape->flags) != 0) return fail(FatalError::invalid_header, 1, "invalid flags for this PDU type");
   if (head.type == PduType::capsule_cmd || head.type == PduType::h2c_data) {
     if (((head.flags & PduFlags::header_digest) != 0) != digests_.header) {
-      return wrong(FatalError::invalid_header, 1, "the header digest flag is not as negotiated");
+      return fail(FatalError::invalid_header, 1, "the header digest flag is not as negotiated");
     }
   }
   // Before anybody waits for more of it.
@@ -132,35 +123,34 @@ bool PduReader::check_shape(const CommonHeader& head) {
                         : head.type == PduType::h2c_term_req ? kMaxTermReq
                         : head.type == PduType::h2c_data     ? sizeof(DataHeader) + limits_.h2c_data + 2 * kDigest
                                                              : sizeof(CapsuleCmd) + limits_.capsule_data + 2 * kDigest;
-  if (head.plen < head.hlen) return wrong(FatalError::invalid_header, 4, "the PDU is shorter than its header");
+  if (head.plen < head.hlen) return fail(FatalError::invalid_header, 4, "the PDU is shorter than its header");
   if (head.plen > most) {
-    return wrong(head.type == PduType::h2c_data ? FatalError::limit_exceeded : FatalError::invalid_header, 4,
-                 fmt::format("the PDU has {} bytes, but the limit is {}", head.plen.get(), most));
+    return fail(head.type == PduType::h2c_data ? FatalError::limit_exceeded : FatalError::invalid_header, 4,
+                fmt::format("the PDU has {} bytes, but the limit is {}", head.plen.get(), most));
   }
-  return true;
+  return Step::pdu;
 }
 
-bool PduReader::check_lengths(const CommonHeader& head) {
+PduReader::Step PduReader::check_lengths(const CommonHeader& head) {
   data_bytes_ = 0;
-  if (head.type == PduType::ic_req || head.type == PduType::h2c_term_req) return true;
+  if (head.type == PduType::ic_req || head.type == PduType::h2c_term_req) return Step::pdu;
   const uint32_t before = head.hlen + (digests_.header ? kDigest : 0);
   has_data_digest_ = (head.flags & PduFlags::data_digest) != 0;
   const uint32_t after = has_data_digest_ ? kDigest : 0;
-  const auto wrong = [this](uint32_t at, std::string text) {
-    fail(FatalError::invalid_header, at, std::move(text));
-    return false;
-  };
-  if (head.plen < before + after) return wrong(4, "the PDU is too short for its header, data and digests");
+  if (head.plen < before + after)
+    return fail(FatalError::invalid_header, 4, "the PDU is too short for its header, data and digests");
   data_bytes_ = head.plen - before - after;
   if (has_data_digest_ != (digests_.data && data_bytes_ > 0))
-    return wrong(1, "the data digest flag is not as negotiated");
+    return fail(FatalError::invalid_header, 1, "the data digest flag is not as negotiated");
   // We ask for no alignment, so there is no padding.
-  if (data_bytes_ > 0 && head.pdo != before) return wrong(3, fmt::format("invalid data offset {}", head.pdo));
+  if (data_bytes_ > 0 && head.pdo != before)
+    return fail(FatalError::invalid_header, 3, fmt::format("invalid data offset {}", head.pdo));
   if (head.type == PduType::h2c_data) {
-    if (data_bytes_ == 0) return wrong(4, "an H2CData without data");
-    if (header<DataHeader>().length != data_bytes_) return wrong(16, "DATAL and PLEN differ");
+    if (data_bytes_ == 0) return fail(FatalError::invalid_header, 4, "an H2CData without data");
+    if (header<DataHeader>().length != data_bytes_)
+      return fail(FatalError::invalid_header, 16, "DATAL and PLEN differ");
   }
-  return true;
+  return Step::pdu;
 }
 
 std::optional<mem::Buf> PduReader::take_expected() {

@@ -81,8 +81,9 @@ class PduReader final : public ReceivePlan {
   const CommonHeader& common() const { return header<CommonHeader>(); }
   size_t header_window() const;
   Step read_header();
-  bool check_shape(const CommonHeader& head);
-  bool check_lengths(const CommonHeader& head);
+  // Both return Step::pdu, or Step::failed.
+  Step check_shape(const CommonHeader& head);
+  Step check_lengths(const CommonHeader& head);
   Step read_digest();
   void feed(std::span<const std::byte> data);
   size_t plan(std::span<iovec> out);

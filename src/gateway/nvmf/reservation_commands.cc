@@ -128,7 +128,6 @@ Task<Answer> IoQueue::reserve(Request request, uint32_t bytes,
   const auto end = [&](Status status) { return done(request.command, CommandKind::other, begun, place, status); };
   if (!place.status.ok()) co_return end(place.status);
   const Status fetched = co_await fetch(request, bytes, Landing::heap);
-  if (fetched == status::unanswered) co_return answer_to(request.command, fetched);
   if (!fetched.ok()) co_return end(fetched);
   place = find_again(place, request.command, Access::none);
   if (!place.status.ok()) co_return end(place.status);
