@@ -21,20 +21,11 @@ namespace op = file::op;
 using file::FileType;
 
 FileType type_of(mode_t mode) {
-  switch (mode & S_IFMT) {
-    case S_IFREG:
-      return FileType::regular;
-    case S_IFBLK:
-      return FileType::block_device;
-    case S_IFCHR:
-      return FileType::character_device;
-    case S_IFSOCK:
-      return FileType::socket;
-    case S_IFIFO:
-      return FileType::fifo;
-    default:
-      return FileType::none;
+  for (const FileType type :
+       {FileType::regular, FileType::block_device, FileType::character_device, FileType::socket, FileType::fifo}) {
+    if (mode_of(type) == (mode & S_IFMT)) return type;
   }
+  return FileType::none;
 }
 
 // Times before 1678 or after 2262 become the nearest that can be stored.

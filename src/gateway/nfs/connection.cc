@@ -122,9 +122,8 @@ Task<void> Connection::answer(RpcCall call, uint64_t cost, mem::ClientMemory::Gr
     if (!grant) grant = client_memory_.try_in_pool(call.data.size());
     if (!grant.in_pool()) call.data = mem::copy_to_heap(server_.context_.pool, call.data);
   }
-  constexpr size_t kMarkBytes = 4;
   call.reply.set_u32(
-      0, kLastFragment | static_cast<uint32_t>(call.reply.size() - kMarkBytes + xdr_padded(call.data.size())));
+      0, kLastFragment | static_cast<uint32_t>(call.reply.size() - kRecordMarkBytes + xdr_padded(call.data.size())));
   const size_t data_at = std::min(call.data_at, call.reply.size());
   enqueue({call.reply.take(), std::move(call.data), data_at, cost, std::move(grant)});
 }

@@ -2,8 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
-
+#include "base/decimal.h"
 #include "file/floating/address_store.h"
 
 namespace cairn::nfs {
@@ -17,10 +16,9 @@ uint16_t port_of_universal_address(std::string_view text) {
   for (const int shift : {0, 8}) {
     const size_t dot = text.rfind('.');
     if (dot == std::string_view::npos) return 0;
-    uint8_t byte = 0;
-    const auto [end, error] = std::from_chars(text.begin() + dot + 1, text.end(), byte);
-    if (error != std::errc() || end != text.end()) return 0;
-    port |= uint32_t{byte} << shift;
+    const std::optional<uint8_t> byte = parse_decimal<uint8_t>(text.substr(dot + 1));
+    if (!byte) return 0;
+    port |= uint32_t{*byte} << shift;
     text = text.substr(0, dot);
   }
   return static_cast<uint16_t>(port);

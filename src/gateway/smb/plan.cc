@@ -13,7 +13,7 @@
 #include "base/fd.h"
 #include "base/hex.h"
 #include "base/sha256.h"
-#include "gateway/smb/samba_config.h"
+#include "file/floating/address_store.h"
 #include "reactor/address.h"
 
 namespace cairn::smb {
@@ -26,7 +26,8 @@ void Site::set_ctdb_nodes(const control::ClusterMap& map, Id128 own_node, uint16
   for (const control::NodeEntry& node : map.nodes) {
     const Address at = Address::parse(node.address).value_or(Address::loopback(0));
     const size_t number = ctdb_nodes.size() + 1;
-    ctdb_nodes.push_back(at.is_loopback() ? fmt::format("127.43.{}.{}", number / 256, number % 256) : host_of(at));
+    ctdb_nodes.push_back(at.is_loopback() ? fmt::format("127.43.{}.{}", number / 256, number % 256)
+                                          : file::host_text(at));
     if (node.id == own_node) ctdb_address = ctdb_nodes.back();
   }
 }

@@ -11,6 +11,7 @@
 #include "base/hex.h"
 #include "base/typed_text.h"
 #include "file/codec.h"
+#include "file/floating/address_store.h"
 #include "object/directory.h"
 
 namespace cairn::smb {
@@ -150,13 +151,9 @@ std::string allowing_ace(uint8_t flags, uint32_t rights, const std::string& sid)
 
 std::string mount_point_of(Id128 file_system) { return "/run/cairn/files/" + file_system.to_string(); }
 
-std::string host_of(const Address& address) {
-  const std::string text = address.to_string();
-  const std::string host = text.substr(0, text.rfind(':'));
-  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+bool is_wildcard(const Address& address) {
+  return file::host_text(address) == "0.0.0.0" || file::host_text(address) == "::";
 }
-
-bool is_wildcard(const Address& address) { return host_of(address) == "0.0.0.0" || host_of(address) == "::"; }
 
 Address reachable(const Address& listener) {
   if (!is_wildcard(listener)) return listener;
@@ -175,7 +172,7 @@ std::string smb_conf(const Site& site, const Shares& shares, const std::set<std:
   text += fmt::format("server multi channel support = {}\n", yes_or_no(!site.runs_ctdb()));
   if (!is_wildcard(at)) {
     // Without a netmask, Samba accepts only an address that an interface has, which 127.0.0.2 is not.
-    text += fmt::format("interfaces = {}{}\nbind interfaces only = yes\n", host_of(at),
+    text += fmt::format("interfaces = {}{}\nbind interfaces only = yes\n", file::host_text(at),
                         at.is_loopback() && at.is_ipv4() ? "/8" : "");
   }
   // The modules for files have nothing to do there.

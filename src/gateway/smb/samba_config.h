@@ -40,8 +40,6 @@ std::string ctdb_conf(const Site& site);
 std::string lock_script(const Site& site);
 std::string ctdb_tunables();
 
-// Without brackets or a port.
-std::string host_of(const Address& address);
 bool is_wildcard(const Address& address);
 // Where this machine reaches a listener.
 Address reachable(const Address& listener);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <bit>
 #include <utility>
 
 #include "base/sha256.h"
@@ -29,10 +30,7 @@ Id128 id_of_call(const RpcCall& call) {
       .u32(call.head.procedure)
       .u32(call.head.caller.uid)
       .fixed(call.arguments);
-  const Sha256 digest = sha256(all.take());
-  Id128 id;
-  for (size_t i = 0; i < id.bytes.size(); ++i) id.bytes[i] = static_cast<uint8_t>(digest[i]);
-  return id;
+  return std::bit_cast<std::array<Id128, 2>>(sha256(all.bytes()))[0];
 }
 
 }  // namespace

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <bit>
-#include <charconv>
 #include <initializer_list>
 #include <string>
 #include <utility>
 
+#include "base/decimal.h"
 #include "file/protocol.h"
 
 namespace cairn::nfs::v4 {
@@ -190,10 +190,8 @@ Outcome<uint32_t> read_numeric_owner(XdrReader& reader) {
   const std::string_view text = reader.opaque(kMaxOwnerBytes);
   if (!reader.ok()) return Code::badxdr;
   if (text.empty()) return Code::inval;
-  uint32_t id = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), id);
-  if (error != std::errc() || end != text.end()) return Code::badowner;
-  return id;
+  if (const auto id = parse_decimal<uint32_t>(text)) return *id;
+  return Code::badowner;
 }
 
 // Like Linux's file systems, it stores the nearest time that it can.
