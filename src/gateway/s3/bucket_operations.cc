@@ -139,10 +139,9 @@ Answer head_bucket(Call& call) {
 Answer delete_bucket(Call& call) {
   CO_TRY(check_unsupported_headers(call.headers()));
   auto removed = co_await call.store().remove_bucket(call.bucket, call.context());
-  if (!removed) {
-    if (removed.code() == Errc::condition_failed) co_return Code::BucketNotEmpty;
-    co_return to_s3_error(removed.error());
-  }
+
+  if (removed.code() == Errc::condition_failed) co_return Code::BucketNotEmpty;
+  CO_TRY(std::move(removed));
   audit_bucket_change(call, "deleted");
   co_return co_await send_nothing(call);
 }

@@ -98,10 +98,8 @@ S3Result<void> unlock(const object::Encryption& encryption, const std::optional<
     return {};
   }
   const std::string given = key.value_or("");
-  if (const auto opened = object::unwrap_key(given, encryption.wrapped_key); !opened)
-    return to_s3_error(opened.error());
-  if (reader == nullptr) return {};
-  if (const auto unlocked = reader->unlock(given); !unlocked) return to_s3_error(unlocked.error());
+  TRY(object::unwrap_key(given, encryption.wrapped_key));
+  if (reader != nullptr) TRY(reader->unlock(given));
   return {};
 }
 

@@ -14,19 +14,16 @@ namespace {
 constexpr uint8_t kTokenVersion = 1;
 
 // Version, flags (bit 0: the position is a common prefix), CRC32C of the rest (little-endian), the position.
-struct Token {
-  std::string position;
-  bool is_prefix = false;
-};
-
-std::optional<Token> parse_token(std::string_view text) {
+bool continue_from_token(std::string_view text, object::ListQuery& query) {
   const auto raw = from_base64(text);
-  if (!raw || raw->size() < 6 || static_cast<uint8_t>((*raw)[0]) != kTokenVersion) return std::nullopt;
+  if (!raw || raw->size() < 6 || static_cast<uint8_t>((*raw)[0]) != kTokenVersion) return false;
   const std::string position = raw->substr(6);
   uint32_t crc = 0;
   for (size_t i = 4; i > 0; --i) crc = crc << 8 | static_cast<unsigned char>((*raw)[1 + i]);
-  if (crc != crc32c(std::as_bytes(std::span(position)))) return std::nullopt;
-  return Token{position, ((*raw)[1] & 1) != 0};
+  if (crc != crc32c(std::as_bytes(std::span(position)))) return false;
+  query.start_after = position;
+  query.start_after_is_prefix = ((*raw)[1] & 1) != 0;
+  return true;
 }
 
 // V1's marker is a plain key. One that ends where a common prefix would end is that prefix, as NextMarker gave it.
@@ -107,10 +104,8 @@ S3Result<ListView> parse_list(const QueryParameters& parameters, std::string buc
   view.query.start_after = view.start_after;
   if (has_parameter(parameters, "continuation-token")) {
     view.continuation_token = parameter(parameters, "continuation-token");
-    auto token = parse_token(view.continuation_token);
-    if (!token) return S3Error(Code::InvalidArgument, "The continuation token provided is incorrect");
-    view.query.start_after = std::move(token->position);
-    view.query.start_after_is_prefix = token->is_prefix;
+    if (!continue_from_token(view.continuation_token, view.query))
+      return S3Error(Code::InvalidArgument, "The continuation token provided is incorrect");
   }
   return view;
 }

@@ -107,8 +107,8 @@ S3Result<std::optional<object::Checksum>> whole_checksum(const object::ObjectSto
 S3Result<void> check_expectations(const http::Headers& headers, const std::optional<object::Checksum>& checksum,
                                   const std::vector<CompletedPart>& named, const StoredParts& stored) {
   for (const auto& [name, value] : headers) {
-    const bool is_known = name == "x-amz-checksum-type" || name == "x-amz-checksum-algorithm" ||
-                          std::ranges::count(all_checksums(), name, &ChecksumInfo::header) != 0;
+    const bool is_known =
+        name == "x-amz-checksum-type" || name == "x-amz-checksum-algorithm" || checksum_by_header(name);
     if (name.starts_with("x-amz-checksum-") && !is_known)
       return S3Error(Code::InvalidRequest, fmt::format("The checksum {} is not supported.", name));
   }
@@ -140,9 +140,6 @@ S3Result<void> check_expectations(const http::Headers& headers, const std::optio
   return {};
 }
 
-// Perhaps completed, by a request whose answer was lost or by one beside this: the store knows.
-bool is_gone(const Error& error) { return error.reason() == Reason::no_upload; }
-
 Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string upload_id, ExpectedObject& expected) {
   // The x-amz-checksum-* of this request are the object's, not the document's: check_expectations() holds them.
   CO_TRY(auto body, co_await read_document(call, kMaxXmlBody, {.etag = false, .checksum_headers = false}));
@@ -163,15 +160,12 @@ Task<S3Result<object::ObjectStore::Completion>> prepare(Call& call, std::string 
     info.etag = part.etag;
   }
   auto options = co_await call.store().head_upload(call.bucket, call.key, upload_id, call.context());
-  if (!options) {
-    if (is_gone(options.error())) co_return completion;
-    co_return to_s3_error(options.error());
-  }
+  // Perhaps completed, by a request whose answer was lost or by one beside this: the store knows.
+  if (options.reason() == Reason::no_upload) co_return completion;
+  if (!options) co_return to_s3_error(options.error());
   auto stored = co_await load_parts(call, upload_id);
-  if (!stored) {
-    if (is_gone(stored.error())) co_return completion;
-    co_return to_s3_error(stored.error());
-  }
+  if (stored.reason() == Reason::no_upload) co_return completion;
+  if (!stored) co_return to_s3_error(stored.error());
   CO_TRY(check_against_stored(named, *stored));
   CO_TRY(completion.checksum, whole_checksum(*options, named, *stored));
   CO_TRY(check_expectations(call.headers(), completion.checksum, named, *stored));

@@ -27,10 +27,9 @@ void set_result_headers(Call& call, const object::ObjectInfo& info) {
 Task<S3Result<void>> check_early(Call& call, const object::WriteConditions& conditions) {
   if (!conditions.if_none_match_any && !conditions.if_match) co_return S3Result<void>();
   const auto info = co_await call.store().head(call.bucket, call.key, call.context());
-  if (!info) {
-    if (info.code() == Errc::not_found && !conditions.if_match) co_return S3Result<void>();
-    co_return to_s3_error(info.error());
-  }
+
+  if (info.code() == Errc::not_found && !conditions.if_match) co_return S3Result<void>();
+  if (!info) co_return to_s3_error(info.error());
   if (conditions.if_none_match_any) co_return Code::PreconditionFailed;
   if (*conditions.if_match != "*" && *conditions.if_match != info->etag) co_return Code::PreconditionFailed;
   co_return S3Result<void>();

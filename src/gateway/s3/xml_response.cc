@@ -239,23 +239,18 @@ std::string render_uploads(const UploadsView& view, const object::ObjectStore::U
 std::string render_delete(const std::vector<DeleteOutcome>& outcomes, bool quiet) {
   XmlWriter xml("DeleteResult");
   for (const auto& outcome : outcomes) {
+    if (quiet && !outcome.error) continue;
+    xml.open(outcome.error ? "Error" : "Deleted");
+    xml.element("Key", outcome.key);
+    if (!outcome.version_id.empty()) xml.element("VersionId", outcome.version_id);
     if (outcome.error) {
-      xml.open("Error");
-      xml.element("Key", outcome.key);
-      if (!outcome.version_id.empty()) xml.element("VersionId", outcome.version_id);
       xml.element("Code", outcome.error->name());
       xml.element("Message", outcome.error->message());
-      xml.close();
-    } else if (!quiet) {
-      xml.open("Deleted");
-      xml.element("Key", outcome.key);
-      if (!outcome.version_id.empty()) xml.element("VersionId", outcome.version_id);
-      if (outcome.marker) {
-        xml.element("DeleteMarker", true);
-        xml.element("DeleteMarkerVersionId", object::format_version(*outcome.marker));
-      }
-      xml.close();
+    } else if (outcome.marker) {
+      xml.element("DeleteMarker", true);
+      xml.element("DeleteMarkerVersionId", object::format_version(*outcome.marker));
     }
+    xml.close();
   }
   return std::move(xml).finish();
 }
