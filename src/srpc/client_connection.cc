@@ -67,10 +67,7 @@ Task<Result<void>> ClientConnection::hello(CancelToken token) {
   agreed_.version = options.protocol.version_min;  // until there is an agreement; so every server can read it
   endpoint_->limit_version(options.protocol.version_max);
   endpoint_->start(*this);
-  Header header;
-  header.kind = Kind::hello;
-  header.version = agreed_.version;
-  endpoint_->send(header, hello_bytes(), {});
+  send_message({.kind = Kind::hello}, hello_bytes());
   CO_TRY(co_await hello_event_.wait(token));
   if (!hello_done_) co_return close_.to_error();
   loop_.arm_in(timer_, options.keepalive);
@@ -174,13 +171,14 @@ void ClientConnection::release_slot(uint32_t index) {
   free_slots_.push_back(index);
 }
 
-void ClientConnection::send_control(Kind kind, uint64_t request_id) {
-  Header header;
-  header.kind = kind;
+void ClientConnection::send_message(Header header, std::span<const std::byte> metadata) {
   header.version = agreed_.version;
-  header.request_id = request_id;
+  endpoint_->send(header, metadata, {});
+}
+
+void ClientConnection::send_control(Kind kind, uint64_t request_id) {
   last_sent_ = loop_.now();
-  endpoint_->send(header, {}, {});
+  send_message({.kind = kind, .request_id = request_id}, {});
 }
 
 void ClientConnection::on_message(Incoming& message) {
@@ -240,10 +238,7 @@ void ClientConnection::on_challenge(const Incoming& message) {
   if (keys->client() != nullptr) return on_signed_challenge(*keys->client(), message.metadata);
   session_.emplace(keys->proving(), handshake_transcript(hello_bytes(), message.metadata));
   const ProofBody body{.proof = session_->client_proof()};
-  Header header;
-  header.kind = Kind::proof;
-  header.version = agreed_.version;
-  endpoint_->send(header, std::as_bytes(std::span(&body, 1)), {});
+  send_message({.kind = Kind::proof}, std::as_bytes(std::span(&body, 1)));
 }
 
 void ClientConnection::on_signed_challenge(const ClientKey& key, std::span<const std::byte> challenge) {
@@ -252,10 +247,7 @@ void ClientConnection::on_signed_challenge(const ClientKey& key, std::span<const
   if (!verify_handshake(Signer::server, key.server, transcript, challenge.subspan(sizeof(Nonce))))
     return distrust("the server failed to authenticate: it has not issued this client key, or is an impostor");
   server_has_signed_ = true;
-  Header header;
-  header.kind = Kind::proof;
-  header.version = agreed_.version;
-  endpoint_->send(header, sign_handshake(Signer::client, key.secret, transcript), {});
+  send_message({.kind = Kind::proof}, sign_handshake(Signer::client, key.secret, transcript));
 }
 
 bool ClientConnection::is_trusted(const Incoming& hello_reply) {
@@ -430,11 +422,8 @@ void ClientConnection::close(Close why) {
 }
 
 void ClientConnection::say_goodbye(CloseReason reason, std::string_view text) {
-  Header header;
-  header.kind = Kind::goodbye;
-  header.version = agreed_.version;
-  header.status = static_cast<uint16_t>(reason);
-  endpoint_->send(header, std::as_bytes(std::span(text.substr(0, kMaxMetadata))), {});
+  send_message({.kind = Kind::goodbye, .status = static_cast<uint16_t>(reason)},
+               std::as_bytes(std::span(text.substr(0, kMaxMetadata))));
 }
 
 void ClientConnection::end(Close why) {

@@ -92,6 +92,8 @@ class ClientConnection final : private EndpointEvents {
   void distrust(std::string cause);
   void say_goodbye(CloseReason reason, std::string_view text);
   void end(Close why);
+  // Sends a message without data, in the version that is in use.
+  void send_message(Header header, std::span<const std::byte> metadata);
   void send_control(Kind kind, uint64_t request_id);
   void release_slot(uint32_t slot);
   void close_when_idle();

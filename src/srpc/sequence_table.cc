@@ -190,11 +190,7 @@ void SequenceTable::sweep() {
 
 void SequenceTable::clear() {
   loop_.disarm(timer_);
-  for (auto at = channels_.begin(); at != channels_.end();) {
-    const auto next = std::next(at);
-    forget_channel(at);
-    at = next;
-  }
+  while (!channels_.empty()) forget_channel(channels_.begin());
 }
 
 }  // namespace cairn::srpc

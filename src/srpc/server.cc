@@ -129,20 +129,21 @@ void Server::close_connections(const Close& why) {
   }
 }
 
-void Server::close_plain() {
+void Server::close_where(bool (ServerConnection::*applies)() const, const Close& why) {
   for (auto& [number, connection] : connections_) {
-    if (!connection->is_plain_beyond_loopback()) continue;
+    if (!(*connection.*applies)()) continue;
     connection->lose_calls();
-    connection->close({CloseReason::tls_failed, "this server now requires TLS"});
+    connection->close(why);
   }
 }
 
+void Server::close_plain() {
+  close_where(&ServerConnection::is_plain_beyond_loopback, {CloseReason::tls_failed, "this server now requires TLS"});
+}
+
 void Server::close_unauthenticated() {
-  for (auto& [number, connection] : connections_) {
-    if (!connection->is_unauthenticated()) continue;
-    connection->lose_calls();
-    connection->close({CloseReason::not_authenticated, "this server now requires the cluster key"});
-  }
+  close_where(&ServerConnection::is_unauthenticated,
+              {CloseReason::not_authenticated, "this server now requires the cluster key"});
 }
 
 Id128 limited_client(Rng& rng) {
@@ -201,11 +202,7 @@ void Server::drain_superseded() {
 }
 
 void Server::close_superseded() {
-  for (auto& [number, connection] : connections_) {
-    if (!connection->has_superseded_key()) continue;
-    connection->lose_calls();
-    connection->close({CloseReason::connection_lost, "the cluster key has changed"});
-  }
+  close_where(&ServerConnection::has_superseded_key, {CloseReason::connection_lost, "the cluster key has changed"});
 }
 
 std::vector<std::string> Server::superseded_peers() const {

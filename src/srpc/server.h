@@ -219,6 +219,7 @@ class Server {
   // For connections.
   // One begins or ends to be served here.
   void count_served(int change);
+  void close_where(bool (ServerConnection::*applies)() const, const Close& why);
   void on_connection_closed(const ServerConnection& connection, const Close& close);
   // The last thing that one does.
   void remove(ServerConnection& connection);

@@ -18,6 +18,14 @@ namespace {
 // The same whatever was wrong. It is meant for the operator who finds it in the log of an honest client.
 constexpr std::string_view kTurnedAway = "give both sides the same cluster key, or none";
 
+Header reply_header(const Header& request, uint16_t status, uint32_t time_us) {
+  return {.kind = Kind::reply,
+          .method = request.method,
+          .status = status,
+          .time_us = time_us,
+          .request_id = request.request_id};
+}
+
 }  // namespace
 
 ServerConnection::ServerConnection(Server& server, uint64_t number, std::unique_ptr<Endpoint> endpoint)
@@ -220,13 +228,7 @@ bool ServerConnection::executed_before(const Header& header, const Sequence& seq
     call->wait_for(*record);
   } else {
     const SequenceTable::Answer& answer = record->answer;
-    Header reply;
-    reply.kind = Kind::reply;
-    reply.request_id = header.request_id;
-    reply.method = header.method;
-    reply.status = answer.status;
-    reply.time_us = answer.time_us;
-    send(reply, answer.metadata, mem::BufChain(answer.data));
+    send(reply_header(header, answer.status, answer.time_us), answer.metadata, mem::BufChain(answer.data));
   }
   return true;
 }
@@ -299,13 +301,8 @@ Result<void> ServerConnection::push(MethodId method, std::span<const std::byte> 
 }
 
 void ServerConnection::reject(const Header& request, const Error& error, Duration retry_after) {
-  Header header;
-  header.kind = Kind::reply;
-  header.request_id = request.request_id;
-  header.method = request.method;
-  header.status = static_cast<uint16_t>(error.code());
-  header.time_us = static_cast<uint32_t>(retry_after.us());
-  send(header, encode_error(error, features_), {});
+  send(reply_header(request, static_cast<uint16_t>(error.code()), static_cast<uint32_t>(retry_after.us())),
+       encode_error(error, features_), {});
 }
 
 void ServerConnection::on_cancel(uint64_t request_id) {
