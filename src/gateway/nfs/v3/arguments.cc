@@ -51,46 +51,38 @@ void read_listing(XdrReader& reader, bool plus, Arguments& out) {
   out.operation = listing;
 }
 
-// False: the procedure only reads.
-bool read_change(uint32_t procedure, XdrReader& reader, Arguments& out) {
+// Empty: the procedure only reads.
+std::optional<file::Operation> read_change(uint32_t procedure, XdrReader& reader, Arguments& out) {
   switch (procedure) {
     case kSetAttr: {
       op::SetAttributes change{.changes = read_attribute_changes(reader)};
       if (reader.flag()) change.if_ctime = read_time(reader);
-      out.operation = change;
-      return true;
+      return change;
     }
     case kCreate:
-      out.operation = read_create(reader);
-      return true;
+      return read_create(reader);
     case kMkdir:
-      out.operation = op::Create{read_name(reader), FileType::directory, read_attribute_changes(reader)};
-      return true;
+      return op::Create{read_name(reader), FileType::directory, read_attribute_changes(reader)};
     case kSymlink:
-      out.operation = op::Create{.name = read_name(reader),
-                                 .type = FileType::symlink,
-                                 .initial = read_attribute_changes(reader),
-                                 .target = read_name(reader)};
-      return true;
+      return op::Create{.name = read_name(reader),
+                        .type = FileType::symlink,
+                        .initial = read_attribute_changes(reader),
+                        .target = read_name(reader)};
     case kMknod:
-      out.operation = read_special_file(reader);
-      return true;
+      return read_special_file(reader);
     case kRemove:
     case kRmdir:
-      out.operation = op::Remove{read_name(reader), procedure == kRmdir};
-      return true;
+      return op::Remove{read_name(reader), procedure == kRmdir};
     case kRename: {
       std::string name = read_name(reader);
       out.other_handle = reader.opaque(kMaxHandleBytes);
-      out.operation = op::Rename{.name = std::move(name), .to_name = read_name(reader)};
-      return true;
+      return op::Rename{.name = std::move(name), .to_name = read_name(reader)};
     }
     case kLink:
       out.other_handle = std::exchange(out.handle, reader.opaque(kMaxHandleBytes));
-      out.operation = op::Link{.name = read_name(reader)};
-      return true;
+      return op::Link{.name = read_name(reader)};
     default:
-      return false;
+      return std::nullopt;
   }
 }
 
@@ -123,7 +115,9 @@ std::optional<Arguments> read_arguments(uint32_t procedure, std::string_view byt
            .unstable = write.unstable};
   } else {
     out.handle = reader.opaque(kMaxHandleBytes);
-    out.changes = read_change(procedure, reader, out);
+    std::optional<file::Operation> change = read_change(procedure, reader, out);
+    out.changes = change.has_value();
+    if (change) out.operation = *std::move(change);
     if (!out.changes) read_query(procedure, reader, out);
   }
   return reader.ok() ? std::optional(std::move(out)) : std::nullopt;
