@@ -52,7 +52,7 @@ CLI::App* add_service(CLI::App& app, const char* name, const char* description, 
 // `periodic` runs on this thread every 2 s, until a signal asks to stop.
 Result<void> serve(const Arguments& arguments, const Methods& methods, const std::function<void()>& periodic) {
   TRY(check_driver_name(arguments.driver_name));
-  if (!arguments.nvme_secret_file.empty()) TRY(read_secret(arguments.nvme_secret_file));
+  TRY(read_optional_secret(arguments.nvme_secret_file));
   // Before gRPC starts threads. Tools inherit the mask, so stopping the pod does not interrupt an mkfs.
   sigset_t signals;
   ::sigemptyset(&signals);

@@ -91,10 +91,7 @@ Result<PublishContext> ControllerService::attach_to(const NodeHandle& node, cons
     TRY(content, cluster_.content_of(volume.handle));
   }
   context.may_format = !capability.raw && is_unwritten(volume, content);
-  std::string secret;
-  if (!options_.nvme_secret_file.empty()) {
-    TRY(secret, read_secret(options_.nvme_secret_file));
-  }
+  TRY(const std::string secret, read_optional_secret(options_.nvme_secret_file));
   TRY(const auto guard, locks_.lock("target " + name));
   TRY(const NodeTarget target, cluster_.ensure_target(name));
   // A node can't change the NQN of paths that are in use, so a target that allows the unscoped one keeps it.

@@ -75,10 +75,7 @@ Result<std::string> NvmeHost::choose_secret(const PublishContext& context, const
     if (std::string secret = path.secret(); fits(secret)) return secret;
   }
   if (context.secret_id == id_of_secret("")) return std::string();
-  std::string secret;
-  if (!options_.secret_file.empty()) {
-    TRY(secret, read_secret(options_.secret_file));
-  }
+  TRY(std::string secret, read_optional_secret(options_.secret_file));
   if (fits(secret)) return secret;
   return Error(Errc::condition_failed,
                "this node's NVMe secret is not that of its target: if that lasts for minutes after a change of the "
