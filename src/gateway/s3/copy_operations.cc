@@ -18,6 +18,9 @@
 namespace cairn::s3 {
 namespace {
 
+constexpr Takes kCopyTakes{
+    .acl = true, .encryption = true, .tags_and_lock = true, .source_key = true, .storage_class = true};
+
 // Judges the source when it is opened: conditions, range, size.
 class SourceChooser final : public object::RangeChooser {
  public:
@@ -177,9 +180,7 @@ Task<S3Result<std::string>> run_copy(Copying* work) {
 
 Answer copy_object(Call& call) {
   CO_TRY(check_key(call.key));
-  CO_TRY(check_unsupported_headers(
-      call.headers(),
-      {.acl = true, .encryption = true, .tags_and_lock = true, .source_key = true, .storage_class = true}));
+  CO_TRY(check_unsupported_headers(call.headers(), kCopyTakes));
   CO_TRY(const bool replace, replaces(call, "x-amz-metadata-directive"));
   CO_TRY(const bool replace_tags, replaces(call, "x-amz-tagging-directive"));
   if (!replace_tags && !call.headers().value("x-amz-tagging").empty()) {
@@ -224,9 +225,7 @@ Answer copy_object(Call& call) {
 }
 
 Answer upload_part_copy(Call& call) {
-  CO_TRY(check_unsupported_headers(
-      call.headers(),
-      {.acl = true, .encryption = true, .tags_and_lock = true, .source_key = true, .storage_class = true}));
+  CO_TRY(check_unsupported_headers(call.headers(), kCopyTakes));
   CO_TRY(const auto number, part_number_of(call.query));
   if (!number) co_return S3Error(Code::InvalidArgument, "UploadPartCopy needs a partNumber.");
   CO_TRY(const auto options, co_await find_upload(call));

@@ -63,23 +63,19 @@ Result<object::ByteRange> Selection::choose(const object::ObjectInfo& info) {
   object_size_ = info.size;
   etag_ = etag_of(info);
   modified_unix_ns_ = info.modified_unix_ns;
-  switch (ReadConditions::of_request(headers_).judge(etag_, info.modified_unix_ns)) {
-    case Verdict::not_modified:
-      not_modified_ = true;
-      version_ = info.version;
-      stored_headers_ = info.attributes.headers;
-      return Error(Errc::condition_failed, "refused by the gateway");
-    case Verdict::precondition_failed:
-      refusal_.emplace(Code::PreconditionFailed);
-      return Error(Errc::condition_failed, "refused by the gateway");
-    case Verdict::proceed:
-      break;
-  }
-  if (auto selected = select(info); !selected) {
+  const Verdict verdict = ReadConditions::of_request(headers_).judge(etag_, info.modified_unix_ns);
+  if (verdict == Verdict::not_modified) {
+    not_modified_ = true;
+    version_ = info.version;
+    stored_headers_ = info.attributes.headers;
+  } else if (verdict == Verdict::precondition_failed) {
+    refusal_.emplace(Code::PreconditionFailed);
+  } else if (auto selected = select(info); !selected) {
     refusal_ = selected.error();
-    return Error(Errc::condition_failed, "refused by the gateway");
+  } else {
+    return range_;
   }
-  return range_;
+  return Error(Errc::condition_failed, "refused by the gateway");
 }
 
 S3Result<void> Selection::select(const object::ObjectInfo& info) {
