@@ -22,22 +22,17 @@ MethodEntry::MethodEntry(MethodId method_id, std::string_view method_name, Metho
       name(method_name),
       options(method_options),
       handler(std::move(method_handler)),
-      calls(registry.counter("srpc_server_calls_total", "Calls completed", fmt::format("method=\"{}\"", name))),
-      errors(registry.counter("srpc_server_errors_total", "Calls completed with an error, including busy",
-                              fmt::format("method=\"{}\"", name))),
-      busy(registry.counter("srpc_server_busy_total", "Calls refused because too many were running",
-                            fmt::format("method=\"{}\"", name))),
-      timed_out(registry.counter("srpc_server_timed_out_total", "Calls whose deadline passed while they ran",
-                                 fmt::format("method=\"{}\"", name))),
-      request_bytes(registry.counter("srpc_server_request_bytes_total", "Payload bytes of requests",
-                                     fmt::format("method=\"{}\"", name))),
-      reply_bytes(registry.counter("srpc_server_reply_bytes_total", "Payload bytes of replies",
-                                   fmt::format("method=\"{}\"", name))),
+      label(fmt::format("method=\"{}\"", name)),
+      calls(registry.counter("srpc_server_calls_total", "Calls completed", label)),
+      errors(registry.counter("srpc_server_errors_total", "Calls completed with an error, including busy", label)),
+      busy(registry.counter("srpc_server_busy_total", "Calls refused because too many were running", label)),
+      timed_out(registry.counter("srpc_server_timed_out_total", "Calls whose deadline passed while they ran", label)),
+      request_bytes(registry.counter("srpc_server_request_bytes_total", "Payload bytes of requests", label)),
+      reply_bytes(registry.counter("srpc_server_reply_bytes_total", "Payload bytes of replies", label)),
       queue_us(registry.histogram("srpc_server_queue_seconds",
-                                  "Time from a request's first byte to the start of its handler",
-                                  fmt::format("method=\"{}\"", name))),
+                                  "Time from a request's first byte to the start of its handler", label)),
       service_us(registry.histogram("srpc_server_service_seconds", "Time from the start of the handler to the response",
-                                    fmt::format("method=\"{}\"", name))) {}
+                                    label)) {}
 
 Duration MethodEntry::retry_after(uint32_t limit) {
   constexpr int64_t kMostUs = 1'000'000;

@@ -114,6 +114,7 @@ struct MethodEntry {
   Duration retry_after(uint32_t limit);
   void ended(Duration service);
 
+  const std::string label;  // of its metrics
   Counter& calls;
   Counter& errors;  // answered with something else than ok; busy is counted in `busy` too
   Counter& busy;
