@@ -76,7 +76,7 @@ VerbResult<std::unique_ptr<Link>> Link::make(Rail& rail, const Rail::Choice& cho
                                              SharedReceives* shared) {
   const QueueOptions fitting = fit(options, rail.device().limits(), role);
   std::unique_ptr<Link> link(new Link(rail, choice, role, number, fitting, metrics, shared));
-  if (auto made = link->set_up(psn); !made) return std::unexpected(made.error());
+  TRY(link->set_up(psn));
   return link;
 }
 
@@ -94,30 +94,22 @@ Link::Link(Rail& rail, const Rail::Choice& choice, Role role, uint32_t number, c
 
 VerbResult<void> Link::set_up(uint32_t psn) {
   const uint32_t depth = depth_of(sends_, options_, role_);
-  auto queue = rail_.reserve(depth + own_receives());
-  if (!queue) return std::unexpected(queue.error());
-  queue_ = *queue;
+  TRY(queue_, rail_.reserve(depth + own_receives()));
   SlotMemory& slots = rail_.slots(role_, shares(), own_receives() + send_slots());
-  auto memory = slots.take();
-  if (!memory) return std::unexpected(memory.error());
+  TRY(memory_, slots.take());
   slot_memory_ = &slots;
-  memory_ = *memory;
-  auto qp = rail_.device().verbs().make_qp(
-      rail_.device().domain(role_), *queue_->cq,
-      {.sends = depth, .receives = own_receives(), .inline_bytes = options_.inline_bytes},
-      shares() ? &shared_->queue() : nullptr);
-  if (!qp) return std::unexpected(qp.error());
-  qp_ = *std::move(qp);
+  TRY(qp_, rail_.device().verbs().make_qp(
+               rail_.device().domain(role_), *queue_->cq,
+               {.sends = depth, .receives = own_receives(), .inline_bytes = options_.inline_bytes},
+               shares() ? &shared_->queue() : nullptr));
   metrics_.queue_pairs.add(1);
   local_.qpn = qp_->number();
   if (shares()) {
     shared_->join(local_.qpn, *this);
     joined_ = true;
   }
-  if (auto set = qp_->to_init(rail_.device().options().port, access()); !set) return set;
-  for (uint32_t slot = 0; slot < own_receives(); ++slot) {
-    if (auto posted = post_receive(slot); !posted) return posted;
-  }
+  TRY(qp_->to_init(rail_.device().options().port, access()));
+  for (uint32_t slot = 0; slot < own_receives(); ++slot) TRY(post_receive(slot));
   local_.link_layer = choice_.port.facts.iwarp ? kIwarp : static_cast<uint8_t>(choice_.port.facts.link_layer);
   local_.lid = choice_.port.lid;
   local_.psn = psn;
@@ -186,7 +178,7 @@ VerbResult<void> Link::connect(const QpAddress& remote) {
                   .traffic_class = rail.traffic_class,
                   .service_level = rail.service_level,
                   .reads_answered = agreed.reads_answered};
-  if (auto set = qp_->to_rtr(path); !set) return set;
+  TRY(qp_->to_rtr(path));
   auto set = qp_->to_rts({.psn = local_.psn,
                           .timeout = rail.timeout,
                           .retries = rail.retries,
@@ -483,7 +475,7 @@ void Link::flush() {
 }
 
 VerbResult<void> Link::destroy() {
-  if (auto destroyed = qp_->destroy(); !destroyed) return destroyed;
+  TRY(qp_->destroy());
   qp_.reset();
   metrics_.queue_pairs.add(-1);
   return {};

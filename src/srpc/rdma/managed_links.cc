@@ -25,23 +25,20 @@ void ManagedLinks::close() {
 
 VerbResult<void> ManagedLinks::open() {
   if (channel_ != nullptr) return {};
-  auto channel = manager_.make_channel();
-  if (!channel) return std::unexpected(channel.error());
-  channel_ = *std::move(channel);
+  TRY(channel_, manager_.make_channel());
   poll_ = stream::SocketPoll::make(reactor_, channel_->fd(), *this);
   poll_->arm_in();
   return {};
 }
 
 VerbResult<void> ManagedLinks::expect(Link& link) {
-  if (auto opened = open(); !opened) return opened;
+  TRY(open());
   QpAddress& address = link.local();
   std::unique_ptr<CmId>& listener = listeners_[address.gid];
   if (listener == nullptr) {
-    auto id = channel_->make_id();
-    if (!id) return std::unexpected(id.error());
-    if (auto listens = (*id)->listen(address_of(address.gid, 0), kBacklog); !listens) return listens;
-    listener = *std::move(id);
+    TRY(auto id, channel_->make_id());
+    TRY(id->listen(address_of(address.gid, 0), kBacklog));
+    listener = std::move(id);
   }
   address.port = listener->local().port();
   address.token = Id128::random(reactor_.rng());
@@ -51,11 +48,10 @@ VerbResult<void> ManagedLinks::expect(Link& link) {
 }
 
 VerbResult<void> ManagedLinks::connect(Link& link, const QpAddress& remote) {
-  if (auto opened = open(); !opened) return opened;
-  auto id = channel_->make_id();
-  if (!id) return std::unexpected(id.error());
-  CmId& connection = **id;
-  link.keep(*std::move(id));
+  TRY(open());
+  TRY(auto id, channel_->make_id());
+  CmId& connection = *id;
+  link.keep(std::move(id));
   connecting_.emplace(&connection, Connecting{link, remote.token});
   return connection.resolve_address(address_of(link.local().gid, 0), address_of(remote.gid, remote.port), kResolving);
 }
@@ -117,14 +113,14 @@ VerbResult<void> ManagedLinks::go_on(Connecting& client, CmId& id, CmEvent::Kind
       return std::unexpected(VerbError{Verb::resolve_addr, EXDEV});
     }
     case CmEvent::Kind::route_resolved: {
-      if (auto set = id.ready(link.queue_pair(), link.access()); !set) return set;
+      TRY(id.ready(link.queue_pair(), link.access()));
       ConnectOptions terms = link.terms();
       terms.private_data = std::as_bytes(std::span(client.token.bytes));
       return id.connect(link.queue_pair(), terms);
     }
     case CmEvent::Kind::connect_response:
-      if (auto set = id.ready(link.queue_pair(), link.access()); !set) return set;
-      if (auto said = id.establish(); !said) return said;
+      TRY(id.ready(link.queue_pair(), link.access()));
+      TRY(id.establish());
       break;
     case CmEvent::Kind::established:
       break;

@@ -80,12 +80,9 @@ Result<Rail::Choice> Rail::choose(const Address& local) {
 
 VerbResult<void> Rail::open() {
   if (channel_ != nullptr) return {};
-  auto news = device_.open_again();
-  if (!news) return std::unexpected(news.error());
-  auto channel = device_.verbs().make_channel();
-  if (!channel) return std::unexpected(channel.error());
-  news_ = *std::move(news);
-  channel_ = *std::move(channel);
+  TRY(auto news, device_.open_again());
+  TRY(channel_, device_.verbs().make_channel());
+  news_ = std::move(news);
   news_poll_ = stream::SocketPoll::make(reactor_, news_->async_fd(), ear_);
   news_poll_->arm_in();
   channel_poll_ = stream::SocketPoll::make(reactor_, channel_->fd(), *this);
@@ -99,12 +96,11 @@ VerbResult<Rail::Queue*> Rail::reserve(uint32_t completions) {
   const auto is_spent = [](const auto& queue) { return queue->broken && queue->reserved == 0; };
   auto found = std::ranges::find_if(queues_, fits);
   if (found == queues_.end()) {
-    auto made = make_queue(completions);
-    if (!made) return std::unexpected(made.error());
+    TRY(auto made, make_queue(completions));
     // Devices have only so many. The others keep their places: poll() may be walking them.
     found = std::ranges::find_if(queues_, is_spent);
     if (found == queues_.end()) found = queues_.emplace(found);
-    *found = *std::move(made);
+    *found = std::move(made);
   }
   (*found)->reserved += completions;
   return found->get();
@@ -114,11 +110,9 @@ VerbResult<std::unique_ptr<Rail::Queue>> Rail::make_queue(uint32_t at_least) {
   auto queue = std::make_unique<Queue>();
   const uint32_t most = device_.limits().completion_queue_depth - options_.shared_slots;
   queue->depth = std::max(at_least, std::min(kQueueDepth, most));
-  auto cq = device_.verbs().make_cq(queue->depth + options_.shared_slots, *channel_);
-  if (!cq) return std::unexpected(cq.error());
-  queue->cq = *std::move(cq);
+  TRY(queue->cq, device_.verbs().make_cq(queue->depth + options_.shared_slots, *channel_));
   // A device that can't tell of completions is found out now, while the connection can still be another.
-  if (auto armed = queue->cq->request_notification(); !armed) return std::unexpected(armed.error());
+  TRY(queue->cq->request_notification());
   queue->armed = true;
   return queue;
 }

@@ -19,17 +19,12 @@ VerbResult<std::unique_ptr<SharedReceives>> SharedReceives::make(const Device& d
   ASSERT(slots <= kMost);
   std::unique_ptr<SharedReceives> self(new SharedReceives(device, metrics, number, slots, slot_bytes));
   // First what costs nothing when it fails.
-  auto queue = device.verbs().make_srq(device.domain(Role::server), slots);
-  if (!queue) return std::unexpected(queue.error());
-  auto memory = self->slot_memory_.take();
-  if (!memory) return std::unexpected(memory.error());
-  self->memory_ = *memory;
-  self->queue_ = *std::move(queue);
+  TRY(auto queue, device.verbs().make_srq(device.domain(Role::server), slots));
+  TRY(self->memory_, self->slot_memory_.take());
+  self->queue_ = std::move(queue);
   self->change_free(slots);
   metrics.shared_slots.add(slots);
-  for (uint32_t slot = 0; slot < slots; ++slot) {
-    if (auto posted = self->post(slot); !posted) return std::unexpected(posted.error());
-  }
+  for (uint32_t slot = 0; slot < slots; ++slot) TRY(self->post(slot));
   return self;
 }
 

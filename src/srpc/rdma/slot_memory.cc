@@ -28,12 +28,11 @@ VerbResult<SlotMemory::Block> SlotMemory::take() {
   const auto has_free = [](const auto& slab) { return slab != nullptr && !slab->free.empty(); };
   auto found = std::ranges::find_if(slabs_, has_free);
   if (found == slabs_.end()) {
-    auto slab = make_slab();
-    if (!slab) return std::unexpected(slab.error());
-    metrics_.slabs_changed(1, (*slab)->arena.memory().size());
+    TRY(auto slab, make_slab());
+    metrics_.slabs_changed(1, slab->arena.memory().size());
     found = std::ranges::find_if(slabs_, [](const auto& slab) { return slab == nullptr; });
     if (found == slabs_.end()) found = slabs_.insert(found, nullptr);
-    *found = *std::move(slab);
+    *found = std::move(slab);
   }
   Slab& slab = **found;
   const std::span<std::byte> bytes = slab.free.back();
@@ -44,9 +43,8 @@ VerbResult<SlotMemory::Block> SlotMemory::take() {
 VerbResult<std::unique_ptr<SlotMemory::Slab>> SlotMemory::make_slab() const {
   auto arena = mem::Arena::create(block_bytes_);  // rounded up to a huge page
   if (!arena) return std::unexpected(VerbError{Verb::reg_mr, ENOMEM});
-  auto registered = domain_.register_memory(arena->memory(), {});
-  if (!registered) return std::unexpected(registered.error());
-  auto slab = std::make_unique<Slab>(Slab{*std::move(arena), *std::move(registered), {}, 0});
+  TRY(auto registered, domain_.register_memory(arena->memory(), {}));
+  auto slab = std::make_unique<Slab>(Slab{*std::move(arena), std::move(registered), {}, 0});
   const auto memory = slab->arena.memory();
   for (size_t at = 0; at + block_bytes_ <= memory.size(); at += block_bytes_) {
     slab->free.push_back(memory.subspan(at, block_bytes_));

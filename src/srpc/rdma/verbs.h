@@ -66,6 +66,12 @@ struct VerbError {
   Verb verb;
   int error;
   std::string to_string() const;  // "ibv_create_qp: Cannot allocate memory"
+
+  template <typename T>
+  // NOLINTNEXTLINE(google-explicit-constructor): TRY returns the bare error
+  operator std::expected<T, VerbError>() const {
+    return std::unexpected(*this);
+  }
 };
 template <typename T>
 using VerbResult = std::expected<T, VerbError>;

@@ -118,9 +118,7 @@ class SystemDevice final : public VerbsDevice {
 
   VerbResult<DeviceLimits> limits() override {
     ibv_device_attr attributes{};
-    if (auto asked = outcome(Verb::query_device, ibv_query_device(context_, &attributes)); !asked) {
-      return std::unexpected(asked.error());
-    }
+    TRY(outcome(Verb::query_device, ibv_query_device(context_, &attributes)));
     return DeviceLimits{.queue_pair_depth = static_cast<uint32_t>(attributes.max_qp_wr),
                         .completion_queue_depth = static_cast<uint32_t>(attributes.max_cqe),
                         .reads_answered = static_cast<uint32_t>(attributes.max_qp_rd_atom),
@@ -131,9 +129,7 @@ class SystemDevice final : public VerbsDevice {
 
   VerbResult<Port> port(uint8_t port) override {
     ibv_port_attr attributes{};
-    if (auto asked = outcome(Verb::query_port, ibv_query_port(context_, port, &attributes)); !asked) {
-      return std::unexpected(asked.error());
-    }
+    TRY(outcome(Verb::query_port, ibv_query_port(context_, port, &attributes)));
     return Port{port_facts(*context_, port, attributes), attributes.lid, attributes.max_msg_sz};
   }
 

@@ -63,10 +63,8 @@ Result<void> RdmaConnection::accept(const RdmaQueue& queue, uint8_t reads) {
 
 VerbResult<void> RdmaConnection::connect_pair() {
   const QueuePair::Shape& shape = pair_->shape();
-  if (auto ready = id_->ready(pair_->verbs(), {}); !ready) return ready;
-  for (uint32_t i = 0; i < shape.entries; ++i) {
-    if (auto posted = post_receive(i); !posted) return posted;
-  }
+  TRY(id_->ready(pair_->verbs(), {}));
+  for (uint32_t i = 0; i < shape.entries; ++i) TRY(post_receive(i));
   const RdmaAccept answer{.receive_queue_size = shape.entries};
   return id_->accept(pair_->verbs(),
                      {.private_data = bytes_of(answer), .reads_issued = static_cast<uint8_t>(shape.reads)});
