@@ -81,6 +81,14 @@ const nlohmann::json& list_of(const nlohmann::json& object, const char* name) {
   return found != object.end() && found->is_array() ? *found : kEmpty;
 }
 
+std::vector<std::string> texts_of(const nlohmann::json& object, const char* name) {
+  std::vector<std::string> texts;
+  for (const nlohmann::json& item : list_of(object, name)) {
+    if (item.is_string()) texts.push_back(printable(item.get_ref<const std::string&>()));
+  }
+  return texts;
+}
+
 const nlohmann::json& part_of(const nlohmann::json& object, const char* name) {
   static const nlohmann::json kEmpty = nlohmann::json::object();
   const auto found = object.find(name);

@@ -6,6 +6,7 @@
 #include <functional>
 #include <nlohmann/json.hpp>
 #include <string>
+#include <vector>
 
 #include "base/status.h"
 #include "cli/admin_client.h"
@@ -96,6 +97,8 @@ double real_of(const nlohmann::json& object, const char* name);
 bool is_set(const nlohmann::json& object, const char* name);
 // The list under `name`, or an empty one.
 const nlohmann::json& list_of(const nlohmann::json& object, const char* name);
+// The texts in the list under `name`.
+std::vector<std::string> texts_of(const nlohmann::json& object, const char* name);
 // The object under `name`, or an empty one.
 const nlohmann::json& part_of(const nlohmann::json& object, const char* name);
 

@@ -280,11 +280,8 @@ std::string render_device_check(const json& answer, const Style& style) {
       fmt::format("{}\nread           {}\nflushed write  {}\nslowest        {}\n",
                   style(Tone::strong, text_of(answer, "path")), time_text(real_of(answer, "read_us")),
                   time_text(real_of(answer, "flushed_write_us")), time_text(real_of(answer, "slowest_us")));
-  const auto& problems = list_of(answer, "problems");
-  for (const auto& problem : problems) {
-    if (problem.is_string()) out += style(Tone::bad, "problem  " + problem.get<std::string>()) + "\n";
-  }
-  return out + (problems.empty() ? style(Tone::good, "no problems found") + "\n" : "");
+  for (const std::string& problem : texts_of(answer, "problems")) out += style(Tone::bad, "problem  " + problem) + "\n";
+  return out + (list_of(answer, "problems").empty() ? style(Tone::good, "no problems found") + "\n" : "");
 }
 
 void add_device_commands(CLI::App& app, Action& chosen) {

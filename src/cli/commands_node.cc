@@ -71,15 +71,10 @@ std::string render_status(const json& answer, const Style& style) {
   out += disk_encryption_line(answer);
   if (const std::string smb = text_of(part_of(answer, "smb"), "state"); !smb.empty() && smb != "idle" && smb != "off")
     out += fmt::format("smb      {}\n", smb);
-  for (const auto& problem : list_of(answer, "problems")) {
-    if (problem.is_string()) out += style(Tone::bad, "problem  " + problem.get<std::string>()) + "\n";
-  }
-  for (const auto& warning : list_of(answer, "warnings")) {
-    if (warning.is_string()) out += style(Tone::warning, "warning  " + warning.get<std::string>()) + "\n";
-  }
-  for (const auto& advice : list_of(answer, "advice")) {
-    if (advice.is_string()) out += style(Tone::warning, "advice   " + printable(advice.get<std::string>())) + "\n";
-  }
+  for (const std::string& problem : texts_of(answer, "problems")) out += style(Tone::bad, "problem  " + problem) + "\n";
+  for (const std::string& warning : texts_of(answer, "warnings"))
+    out += style(Tone::warning, "warning  " + warning) + "\n";
+  for (const std::string& advice : texts_of(answer, "advice")) out += style(Tone::warning, "advice   " + advice) + "\n";
   out += '\n';
   for (const auto& pool : list_of(answer, "pools")) {
     const uint64_t used = number_of(pool, "used_bytes");
@@ -131,15 +126,10 @@ std::string render_orphans(const json& answer, const Style& style) {
                                 number_of(answer, "chunks"), number_of(answer, "referenced"),
                                 number_of(answer, "queued"), number_of(answer, "in_flight"),
                                 style(orphans == 0 ? Tone::good : Tone::warning, std::to_string(orphans)));
-  for (const auto& pool : list_of(answer, "skipped_pools")) {
-    if (!pool.is_string()) continue;
-    out += style(Tone::warning,
-                 fmt::format("pool {} has unavailable groups, and was not fully checked", pool.get<std::string>())) +
-           "\n";
+  for (const std::string& pool : texts_of(answer, "skipped_pools")) {
+    out += style(Tone::warning, fmt::format("pool {} has unavailable groups, and was not fully checked", pool)) + "\n";
   }
-  for (const auto& example : list_of(answer, "examples")) {
-    if (example.is_string()) out += "  " + example.get<std::string>() + "\n";
-  }
+  for (const std::string& example : texts_of(answer, "examples")) out += "  " + example + "\n";
   if (const json& others = part_of(answer, "volumes_and_files"); number_of(others, "chunks") > 0) {
     out += fmt::format("volumes and files: {} chunks, {} of them orphans\n", number_of(others, "chunks"),
                        number_of(others, "orphans"));
@@ -169,10 +159,8 @@ std::string render_lost_files(const json& files, const Style& style) {
         "  of missing chunks: cairn fs salvage NAME\n"
         "  of corrupt pages, on a disk that was removed: cairn device salvage PATH\n";
   }
-  for (const auto& name : list_of(files, "unchecked_file_systems")) {
-    if (name.is_string())
-      out += style(Tone::bad, fmt::format("file system {} is unavailable or lost", name.get<std::string>())) + "\n";
-  }
+  for (const std::string& name : texts_of(files, "unchecked_file_systems"))
+    out += style(Tone::bad, fmt::format("file system {} is unavailable or lost", name)) + "\n";
   return out;
 }
 
@@ -209,20 +197,17 @@ std::string render_lost(const json& answer, const Style& style) {
   if (names.size() < lost) out += fmt::format("  ... and {} more\n", lost - names.size());
   if (lost > 0) out += "try to download an object before you delete it: one with a parity mismatch may be readable\n";
   for (const auto& range : list_of(answer, "key_ranges")) out += render_lost_keys(range);
-  for (const auto& bucket : list_of(answer, "buckets")) {
-    if (!bucket.is_string()) continue;
-    out += fmt::format("bucket {0} is unavailable or lost; if it is lost: cairn bucket accept-loss {0}\n",
-                       printable(bucket.get<std::string>()));
+  for (const std::string& bucket : texts_of(answer, "buckets")) {
+    out += fmt::format("bucket {0} is unavailable or lost; if it is lost: cairn bucket accept-loss {0}\n", bucket);
   }
   out += render_lost_files(part_of(answer, "files"), style);
   if (!answer.contains("volumes")) {
     out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";
   }
-  const auto& unavailable = list_of(answer, "unavailable_volumes");
-  for (const auto& volume : list_of(answer, "volumes")) {
-    if (!volume.is_string()) continue;
+  const std::vector<std::string> unavailable = texts_of(answer, "unavailable_volumes");
+  for (const std::string& volume : texts_of(answer, "volumes")) {
     out += fmt::format(
-        "volume {}: any part may {}\n", volume.get<std::string>(),
+        "volume {}: any part may {}\n", volume,
         std::ranges::count(unavailable, volume) > 0
             ? "be on a missing device or in an unavailable group; see cairn health"
             : "have been on a lost or missing device; see cairn volume salvage, then cairn volume accept-loss");

@@ -158,9 +158,7 @@ std::string render_scrub(const json& answer, const Style& style) {
     out += "parity     " + style(Tone::bad, fmt::format("{} or more fragments do not match; see cairn health", wrong)) +
            "\n";
   }
-  for (const json& file : list_of(answer, "damaged_metadata")) {
-    if (file.is_string()) out += fmt::format("metadata   {}\n", printable(file.get<std::string>()));
-  }
+  for (const std::string& file : texts_of(answer, "damaged_metadata")) out += fmt::format("metadata   {}\n", file);
   const json& chunks = list_of(answer, "damaged");
   if (chunks.empty()) return out;
   Table table({right("SHARD"), "CHUNK", "PAGES"});

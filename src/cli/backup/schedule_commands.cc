@@ -25,9 +25,7 @@ std::string schedule_sources_text(const json& schedule) {
   if (is_set(schedule, "all")) return "all volumes and file systems";
   std::vector<std::string> parts;
   for (const auto& [member, noun] : {std::pair("volumes", "volume"), std::pair("file_systems", "file system")}) {
-    for (const json& name : list_of(schedule, member)) {
-      if (name.is_string()) parts.push_back(fmt::format("{} {}", noun, name.get<std::string>()));
-    }
+    for (const std::string& name : texts_of(schedule, member)) parts.push_back(fmt::format("{} {}", noun, name));
   }
   const json& labels = part_of(schedule, "labels");
   for (const auto& [name, value] : labels.items())

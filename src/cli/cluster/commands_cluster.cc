@@ -133,10 +133,9 @@ std::string format_note(const json& format) {
                        text_of(format, "obstacle"));
   }
   std::string note;
-  for (const json& host : list_of(format, "old_clients")) {
-    if (!host.is_string()) continue;
+  for (const std::string& host : texts_of(format, "old_clients")) {
     note += fmt::format("a gateway process or mount on {} does not know format {}; restart it with this release\n",
-                        printable(host.get<std::string>()), current);
+                        host, current);
   }
   return note;
 }

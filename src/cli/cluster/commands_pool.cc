@@ -57,10 +57,8 @@ std::string pool_details(const json& pool) {
     if (const uint64_t most = number_of(erasure, "fragments_per_domain"); most > 1)
       text += fmt::format("A {} holds up to {} fragments of a stripe.\n", text_of(pool, "failure_domain"), most);
   }
-  for (const json& name : list_of(pool, "storage_classes")) {
-    if (name.is_string())
-      text += fmt::format("It holds the objects of storage class {}.\n", printable(name.get<std::string>()));
-  }
+  for (const std::string& name : texts_of(pool, "storage_classes"))
+    text += fmt::format("It holds the objects of storage class {}.\n", name);
   if (is_set(pool, "default_for_buckets") && text_of(pool, "name") != "default")
     text += "New buckets use it unless they name another pool.\n";
   return text;
@@ -206,9 +204,7 @@ std::string tolerance_lines(const json& answer, const Style& style) {
                        : limit == "system_group" ? ", limited by the names in pool default"
                                                  : "");
   }
-  for (const json& advice : list_of(answer, "advice")) {
-    if (advice.is_string()) out += style(Tone::warning, "advice   " + printable(advice.get<std::string>())) + "\n";
-  }
+  for (const std::string& advice : texts_of(answer, "advice")) out += style(Tone::warning, "advice   " + advice) + "\n";
   return out;
 }
 

@@ -26,9 +26,8 @@ std::string render_repairs(const json& answer, const Style& /*style*/) {
   std::string out;
   for (const json& repair : list_of(answer, "repairs")) out += render_repair(repair);
   if (out.empty()) return "no repairs are unconfirmed\n";
-  for (const json& name : list_of(answer, "unchecked_file_systems")) {
-    if (name.is_string()) out += fmt::format("file system {} can't be searched\n", printable(name.get<std::string>()));
-  }
+  for (const std::string& name : texts_of(answer, "unchecked_file_systems"))
+    out += fmt::format("file system {} can't be searched\n", name);
   out += is_set(answer, "accepted") ? "these repairs are accepted\n"
                                     : "check the data in these ranges, then: cairn check repairs --accept\n";
   if (is_set(answer, "more")) out += "there are more, which are listed once these are accepted\n";

@@ -22,11 +22,7 @@ struct RotationArguments {
 };
 
 std::string rotation_list(const json& answer, const char* name) {
-  std::vector<std::string> texts;
-  for (const json& text : list_of(answer, name)) {
-    if (text.is_string()) texts.push_back(printable(text.get<std::string>()));
-  }
-  return fmt::format("{}", fmt::join(texts, ", "));
+  return fmt::format("{}", fmt::join(texts_of(answer, name), ", "));
 }
 
 std::string render_rotated(const json& answer, const Style& style) {

@@ -33,9 +33,8 @@ std::string render_hardware(const nlohmann::json& devices, const Style& style) {
                {is_set(disk, "standby") ? state + " (standby)" : state, tone},
                figure("wear_percent", "%"),
                figure("temperature_celsius", "°C")});
-    for (const auto& finding : list_of(disk, "findings")) {
-      if (finding.is_string()) notes += style(tone, fmt::format("{}: {}", path, finding.get<std::string>())) + "\n";
-    }
+    for (const std::string& finding : texts_of(disk, "findings"))
+      notes += style(tone, fmt::format("{}: {}", path, finding)) + "\n";
     if (const uint64_t unit = number_of(disk, "write_unit_bytes"); unit > 4 * kKiB)
       notes +=
           fmt::format("{} has a write unit of {}, which amplifies smaller writes\n", path, format_size_exact(unit));

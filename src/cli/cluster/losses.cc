@@ -66,11 +66,9 @@ std::string render_catalog_loss(const json& plan, const Style& style) {
 
 std::string render_unverified(const json& plan, const Style& style) {
   std::string text;
-  for (const json& pool : list_of(plan, "unverified_pools")) {
-    if (!pool.is_string()) continue;
-    const std::string line =
-        fmt::format("pool '{}': the replicas that are kept are not verified, and whatever is corrupt in them is lost",
-                    printable(pool.get<std::string>()));
+  for (const std::string& pool : texts_of(plan, "unverified_pools")) {
+    const std::string line = fmt::format(
+        "pool '{}': the replicas that are kept are not verified, and whatever is corrupt in them is lost", pool);
     text += fmt::format("  {}\n", style(Tone::warning, line));
   }
   if (text.empty()) return text;

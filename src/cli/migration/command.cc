@@ -138,10 +138,8 @@ size_t count_omissions(const json& steps) {
 std::string render_findings(const json& steps, const char* list, std::string_view heading) {
   std::string out;
   for (const json& step : steps) {
-    for (const json& text : list_of(step, list)) {
-      out += fmt::format("  {} {}: {}\n", text_of(step, "kind"), text_of(step, "name"),
-                         printable(text.get<std::string>()));
-    }
+    for (const std::string& text : texts_of(step, list))
+      out += fmt::format("  {} {}: {}\n", text_of(step, "kind"), text_of(step, "name"), text);
   }
   return out.empty() ? "" : fmt::format("{}\n{}\n", heading, out);
 }

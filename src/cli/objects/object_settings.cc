@@ -110,13 +110,9 @@ std::string usage_lines(const json& owner) {
 
 std::string warning_lines(const json& answer, const Style& style) {
   std::string out;
-  const auto add = [&](const char* list, const std::string& label) {
-    for (const json& line : list_of(answer, list)) {
-      if (line.is_string()) out += fmt::format("{} {}\n", label, printable(line.get_ref<const std::string&>()));
-    }
-  };
-  add("warnings", style(Tone::warning, "warning:"));
-  add("notices", "note:");
+  for (const std::string& line : texts_of(answer, "warnings"))
+    out += style(Tone::warning, "warning:") + " " + line + "\n";
+  for (const std::string& line : texts_of(answer, "notices")) out += "note: " + line + "\n";
   return out;
 }
 

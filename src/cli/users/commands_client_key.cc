@@ -35,9 +35,8 @@ std::string render_client_keys(const json& answer, const Style& style) {
   for (const json& key : list_of(answer, "client_keys")) {
     const bool has_volumes = !list_of(key, "volumes").empty();
     std::string resources = has_volumes ? "volume" : "fs";
-    for (const json& name : list_of(key, has_volumes ? "volumes" : "file_systems")) {
-      if (name.is_string()) resources.append(" ").append(printable(name.get<std::string>()));
-    }
+    for (const std::string& name : texts_of(key, has_volumes ? "volumes" : "file_systems"))
+      resources.append(" ").append(name);
     const auto expires = static_cast<int64_t>(number_of(key, "expires_unix_ns"));
     const std::string state = text_of(key, "state");
     table.add({{text_of(key, "name"), Tone::strong},

@@ -46,9 +46,7 @@ std::string render_user_state(const json& user, const Style& style) {
 
 std::string render_removed_user(const json& answer, const Style& style) {
   std::string out = fmt::format("deleted user {} and its access keys\n", text_of(answer, "deleted"));
-  for (const json& place : list_of(answer, "revoked")) {
-    if (place.is_string()) out += fmt::format("revoked its grants in {}\n", place.get_ref<const std::string&>());
-  }
+  for (const std::string& place : texts_of(answer, "revoked")) out += fmt::format("revoked its grants in {}\n", place);
   return out + warning_lines(answer, style);
 }
 

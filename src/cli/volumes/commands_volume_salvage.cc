@@ -56,9 +56,7 @@ std::string render_salvage_layers(const json& plan, const Style& style) {
                is_forgotten ? std::to_string(number_of(layer, "chunks")) : "-", state});
   }
   std::string text = table.render(style) + render_hiding_layers(plan);
-  for (const json& name : list_of(plan, "relatives")) {
-    if (name.is_string()) text += fmt::format("related volume: {}\n", printable(name.get<std::string>()));
-  }
+  for (const std::string& name : texts_of(plan, "relatives")) text += fmt::format("related volume: {}\n", name);
   return text;
 }
 
