@@ -162,18 +162,8 @@ Printed maintain(const Session& session, const NodeArguments& given) {
 }  // namespace
 
 std::string render_nodes(const json& answer, const Style& style) {
-  constexpr auto kRight = Table::Align::right;
-  Table table({"NAME",
-               "STATE",
-               "ADDRESS",
-               "RACK",
-               "ZONE",
-               {"REPLICAS", kRight},
-               {"LEADERS", kRight},
-               {"USED", kRight},
-               {"SIZE", kRight},
-               "VERSION",
-               "NOTES"});
+  Table table({"NAME", "STATE", "ADDRESS", "RACK", "ZONE", right("REPLICAS"), right("LEADERS"), right("USED"),
+               right("SIZE"), "VERSION", "NOTES"});
   for (const auto& node : list_of(answer, "nodes")) {
     const bool up = text_of(node, "state") == "up";
     std::string notes;

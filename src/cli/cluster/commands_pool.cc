@@ -65,16 +65,8 @@ std::string pool_details(const json& pool) {
 }
 
 std::string render_pools(const json& answer, const Style& style) {
-  constexpr auto kRight = Table::Align::right;
-  Table table({"POOL",
-               {"REPLICAS", kRight},
-               "DOMAIN",
-               "CLASS",
-               {"STORED", kRight},
-               {"AVAILABLE", kRight},
-               {"GROUPS", kRight},
-               "SURVIVES",
-               "STATE"});
+  Table table({"POOL", right("REPLICAS"), "DOMAIN", "CLASS", right("STORED"), right("AVAILABLE"), right("GROUPS"),
+               "SURVIVES", "STATE"});
   for (const json& pool : list_of(answer, "pools")) {
     table.add({{text_of(pool, "name"), Tone::strong},
                code_text(pool).empty() ? std::to_string(number_of(pool, "replicas")) : code_text(pool),
@@ -94,8 +86,7 @@ std::string render_pool_row(const json& pool, const Style& style) {
 }
 
 std::string render_pool(const json& pool, const Style& style) {
-  constexpr auto kRight = Table::Align::right;
-  Table table({"DEVICE", "NODE", "CLASS", {"REPLICAS", kRight}, {"STORED", kRight}});
+  Table table({"DEVICE", "NODE", "CLASS", right("REPLICAS"), right("STORED")});
   for (const json& device : list_of(pool, "devices")) {
     table.add({text_of(device, "id").substr(0, 8), text_of(device, "node"), text_or(device, "class", "-"),
                std::to_string(number_of(device, "replicas")), format_size(number_of(device, "stored_bytes"))});

@@ -8,8 +8,7 @@
 namespace cairn::cli {
 
 std::string render_hardware(const nlohmann::json& devices, const Style& style) {
-  constexpr auto kRight = Table::Align::right;
-  Table table({"DEVICE", "TYPE", "MODEL", "SERIAL", "SMART", {"WEAR", kRight}, {"TEMP", kRight}});
+  Table table({"DEVICE", "TYPE", "MODEL", "SERIAL", "SMART", right("WEAR"), right("TEMP")});
   std::string notes;
   bool has_rows = false;
   for (const auto& device : devices) {

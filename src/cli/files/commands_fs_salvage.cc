@@ -26,8 +26,7 @@ struct FileSalvageOptions {
 std::string render_damaged_files(const json& report, uint64_t skipped, const Style& style) {
   const json& files = list_of(report, "files");
   if (files.empty()) return skipped == 0 ? "no file lacks a chunk\n" : "no further file lacks a chunk\n";
-  constexpr auto kRight = Table::Align::right;
-  Table table({"FILE", {"UID", kRight}, {"SIZE", kRight}, {"MISSING CHUNKS", kRight}, {"LOST", kRight}, "COPY"});
+  Table table({"FILE", right("UID"), right("SIZE"), right("MISSING CHUNKS"), right("LOST"), "COPY"});
   for (const json& file : files) {
     const Table::Cell verdict = text_of(file, "copy").empty() ? Table::Cell("none: no version survives", Tone::bad)
                                 : is_set(file, "doubtful")    ? Table::Cell("doubtful", Tone::warning)

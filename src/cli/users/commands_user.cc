@@ -60,8 +60,7 @@ void add_contact_options(CLI::App& command, json& body) {
 }  // namespace
 
 std::string render_users(const json& answer, const Style& style) {
-  constexpr auto kRight = Table::Align::right;
-  Table table({{"USER"}, {"STATE"}, {"BUCKETS", kRight}, {"OBJECTS", kRight}, {"SIZE", kRight}, {"POLICY"}, {"QUOTA"}});
+  Table table({"USER", "STATE", right("BUCKETS"), right("OBJECTS"), right("SIZE"), "POLICY", "QUOTA"});
   for (const json& user : list_of(answer, "users")) {
     // All versions, as the quota counts them.
     const json& usage = part_of(user, "usage");
