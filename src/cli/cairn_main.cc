@@ -19,10 +19,7 @@
 #include "cli/node_program.h"
 #include "cli/request_options.h"
 #include "cli/stop_signals.h"
-#include "cli/users/audit.h"
-#include "cli/users/client_keys.h"
 #include "cli/users/commands.h"
-#include "cli/users/tokens.h"
 #include "system/terminal.h"
 #include "version/build_version.h"
 

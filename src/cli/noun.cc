@@ -6,12 +6,12 @@
 
 namespace cairn::cli {
 
-Action show_at(std::string path, Renderer render) {
+Action show_at(std::string path, Render render) {
   return
       [path = std::move(path), render = std::move(render)](Session& s) { return show(s, s.client.get(path), render); };
 }
 
-Renderer render_deleted(const char* what) {
+Render render_deleted(const char* what) {
   return [what](const nlohmann::json& answer, const Style& style) {
     return fmt::format("deleted {} {}\n{}", what, text_of(answer, "deleted"), warning_lines(answer, style));
   };
@@ -19,10 +19,7 @@ Renderer render_deleted(const char* what) {
 
 Noun::Noun(CLI::App& parent, Action& chosen, const char* word, std::string collection, const char* name_help,
            const char* help, const char* footer)
-    : state_(std::make_shared<State>(parent.add_subcommand(word, help), chosen, std::move(collection), name_help)) {
-  app().require_subcommand(1);
-  if (footer != nullptr) app().footer(footer);
-}
+    : state_(std::make_shared<State>(add_noun(parent, word, help, footer), chosen, std::move(collection), name_help)) {}
 
 std::string Noun::path() const { return state_->collection + "/" + percent_encode(name()); }
 
@@ -38,24 +35,24 @@ CLI::App* Noun::add_named(const char* verb, const char* help, Action action) con
   return command;
 }
 
-Action Noun::create(Renderer render) const {
+Action Noun::create(Render render) const {
   return [state = state_, render = std::move(render)](Session& s) {
     state->body["name"] = state->name;
     return show(s, s.client.post(state->collection, state->body), render);
   };
 }
 
-Action Noun::get(Renderer render) const {
+Action Noun::get(Render render) const {
   return [*this, render = std::move(render)](Session& s) { return show(s, s.client.get(path()), render); };
 }
 
-Action Noun::post(const char* route, Renderer render) const {
+Action Noun::post(const char* route, Render render) const {
   return [*this, route, render = std::move(render)](Session& s) {
     return show(s, s.client.post(path() + route, body()), render);
   };
 }
 
-Action Noun::remove(Renderer render) const {
+Action Noun::remove(Render render) const {
   return [*this, render = std::move(render)](Session& s) { return show(s, s.client.remove(path()), render); };
 }
 

@@ -1,7 +1,6 @@
 // Noun: the commands below one word, such as "group", for a collection of the admin API whose members have names.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -11,12 +10,10 @@
 
 namespace cairn::cli {
 
-using Renderer = std::function<std::string(const nlohmann::json& answer, const Style& style)>;
-
 // Shows what the API has at `path`.
-Action show_at(std::string path, Renderer render);
+Action show_at(std::string path, Render render);
 // "deleted WHAT NAME", and the response's warnings.
-Renderer render_deleted(const char* what);
+Render render_deleted(const char* what);
 
 // Copies share the name and the body, which live as long as the command line's parser.
 class Noun {
@@ -35,13 +32,13 @@ class Noun {
   // Its first argument is the name.
   CLI::App* add_named(const char* verb, const char* help, Action action) const;
 
-  Action list(Renderer render) const { return show_at(state_->collection, std::move(render)); }
+  Action list(Render render) const { return show_at(state_->collection, std::move(render)); }
   // Posts the body with the name.
-  Action create(Renderer render) const;
-  Action get(Renderer render) const;
+  Action create(Render render) const;
+  Action get(Render render) const;
   // Posts the body to `route` below the member.
-  Action post(const char* route, Renderer render) const;
-  Action remove(Renderer render) const;
+  Action post(const char* route, Render render) const;
+  Action remove(Render render) const;
 
  private:
   struct State {

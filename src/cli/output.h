@@ -17,7 +17,6 @@ class Style {
   static Style for_standard_output();
 
   std::string operator()(Tone tone, std::string_view text) const;
-  bool colours() const { return colours_; }
 
  private:
   bool colours_;

@@ -13,8 +13,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 // Unlike a volume, a key doesn't show what depends on it, so scripts must agree too.
 Printed remove_encryption_key(Session& session, const Noun& noun) {
   const std::string loss = fmt::format(

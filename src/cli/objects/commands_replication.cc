@@ -16,8 +16,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr Duration kReplicationPause = milliseconds(500);
 // A failover or a restart interrupts the status, and not the work.
 constexpr int kToleratedStatusErrors = 60;

@@ -12,8 +12,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxTokenFileBytes = 8192;
 
 struct WebhookOptions {

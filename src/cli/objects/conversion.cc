@@ -13,8 +13,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr Duration kConversionPause = milliseconds(500);
 
 struct ConvertOptions {

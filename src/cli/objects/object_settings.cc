@@ -14,8 +14,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 // The node's limit.
 constexpr size_t kMaxPolicyFileBytes = 20 * kKiB;
 

@@ -4,12 +4,10 @@
 #include <memory>
 
 #include "cli/objects/object_settings.h"
-#include "cli/users/audit.h"
+#include "cli/users/commands.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 std::string render_audit(const json& page, const Style& style) {
   Table table({{"TIME"}, {"NODE"}, {"EVENT"}});

@@ -12,13 +12,11 @@
 #include "base/fd.h"
 #include "base/printable.h"
 #include "cli/noun.h"
-#include "cli/users/client_keys.h"
+#include "cli/users/commands.h"
 #include "cli/users/options.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 struct ClientKeyOptions {
   std::vector<std::string> file_systems;

@@ -4,13 +4,11 @@
 #include <memory>
 
 #include "cli/noun.h"
+#include "cli/users/commands.h"
 #include "cli/users/options.h"
-#include "cli/users/tokens.h"
 
 namespace cairn::cli {
 namespace {
-
-using nlohmann::json;
 
 std::string expiry_of(const json& token) {
   const uint64_t expires = number_of(token, "expires_unix_ns");

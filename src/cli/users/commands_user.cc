@@ -10,8 +10,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 Table::Cell user_state(const json& user) {
   if (is_set(user, "disabled")) return {"disabled", Tone::warning};
   if (is_set(user, "suspended")) return {"suspended", Tone::warning};

@@ -9,8 +9,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string render_domain(const json& domain, const Style& style) {
   if (!is_set(domain, "joined")) return "SMB is in no domain; see: cairn domain join --help\n";
   const json& samba = part_of(domain, "smb");

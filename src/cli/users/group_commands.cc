@@ -9,8 +9,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string render_user_groups(const json& answer, const Style& style) {
   if (list_of(answer, "groups").empty()) return "no groups; create one with: cairn group create NAME\n";
   Table table({{"GROUP"}, {"ROLE"}, {"POLICIES"}, {"DESCRIPTION"}});

@@ -15,8 +15,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxLdapCaBytes = 32768;
 
 struct LdapArguments {

@@ -14,8 +14,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 constexpr size_t kMaxOidcFileBytes = 24576;
 
 struct OidcArguments {

@@ -13,8 +13,6 @@
 
 namespace cairn::cli {
 
-using nlohmann::json;
-
 std::string joined_texts(const json& list) {
   std::string out;
   for (const json& item : list) {

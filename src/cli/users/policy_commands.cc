@@ -11,8 +11,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 std::string render_named_policies(const json& answer, const Style& style) {
   if (list_of(answer, "policies").empty()) return "no named policies; create one with: cairn policy create NAME FILE\n";
   Table table({{"POLICY"}, {"CREATED"}, {"GROUPS"}});

@@ -10,8 +10,6 @@
 namespace cairn::cli {
 namespace {
 
-using nlohmann::json;
-
 Printed print_login_token(const Session& session, const std::string& user) {
   TRY(const auto password, read_password("Password: ", false));
   return show(session, session.client.post(kLoginPath, {{"user", user}, {"password", password}}),
