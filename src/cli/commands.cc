@@ -39,12 +39,6 @@ CLI::App* add_noun(CLI::App& parent, const char* name, const char* help, const c
   return footer == nullptr ? noun : noun->footer(footer);
 }
 
-Render saying(const char* sentence, const char* member) {
-  return [sentence, member](const nlohmann::json& answer, const Style& /*style*/) {
-    return fmt::format(fmt::runtime(sentence), text_of(answer, member)) + "\n";
-  };
-}
-
 Printed show(const Session& session, const AdminClient::Answer& answer, const Render& render) {
   if (!answer) return answer.error();
   return session.json ? answer->dump(2) + "\n" : render(with_printable_texts(*answer), session.style);

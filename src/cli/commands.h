@@ -13,6 +13,8 @@
 #include "cli/outcome.h"
 #include "cli/output.h"
 
+#include <fmt/format.h>
+
 namespace cairn::cli {
 
 using nlohmann::json;
@@ -85,8 +87,6 @@ CLI::Option* add_member_option(CLI::App& command, const char* option, nlohmann::
 // Calls `render(answer, style)` for people, and gives the answer as it is with --json.
 std::expected<std::string, Failure> show(const Session& session, const AdminClient::Answer& answer,
                                          const Render& render);
-// Renders one sentence, with the text of `member` in place of "{}".
-Render saying(const char* sentence, const char* member);
 
 // Members of an answer; what is missing or of another type (a newer node) reads as "" and 0 and never throws.
 // Texts come as printable() makes them, since users and hosts choose many of them.
@@ -101,6 +101,14 @@ const nlohmann::json& list_of(const nlohmann::json& object, const char* name);
 std::vector<std::string> texts_of(const nlohmann::json& object, const char* name);
 // The object under `name`, or an empty one.
 const nlohmann::json& part_of(const nlohmann::json& object, const char* name);
+
+// Renders one sentence, with the texts of the members in place of its "{}".
+template <typename... Names>
+Render saying(const char* sentence, Names... members) {
+  return [sentence, members...]([[maybe_unused]] const nlohmann::json& answer, const Style& /*style*/) {
+    return fmt::format(fmt::runtime(sentence), text_of(answer, members)...) + "\n";
+  };
+}
 
 // A line "label NAME=VALUE" for each label, with the word padded to `width`.
 std::string render_labels(const nlohmann::json& resource, size_t width);

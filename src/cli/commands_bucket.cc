@@ -133,9 +133,7 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
   owner->add_option("user", *value, "the new owner")->required()->type_name("USER");
   on_command(owner, chosen, [name, value](Session& s) {
     return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/owner", {{"user", *value}}),
-                [](const json& answer, const Style&) {
-                  return fmt::format("bucket {} belongs to {}\n", text_of(answer, "name"), text_of(answer, "user"));
-                });
+                saying("bucket {} belongs to {}", "name", "user"));
   });
   auto* versioning = add_named("versioning", "enable or suspend a bucket's versioning");
   versioning->add_option("state", *value, "suspending keeps the versions that exist")
@@ -144,10 +142,7 @@ void add_bucket_commands(CLI::App& app, Action& chosen) {
   on_command(versioning, chosen, [name, value](Session& s) {
     const json change = {{"versioning", *value == "enable" ? "enabled" : "suspended"}};
     return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/versioning", change),
-                [](const json& answer, const Style&) {
-                  return fmt::format("versioning of bucket {} is {}\n", text_of(answer, "name"),
-                                     text_of(answer, "versioning"));
-                });
+                saying("versioning of bucket {} is {}", "name", "versioning"));
   });
   add_convert_command(*bucket, chosen);
   add_quota_command(*bucket, chosen);

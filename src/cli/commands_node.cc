@@ -286,8 +286,7 @@ void add_node_commands(CLI::App& app, Action& chosen) {
       app.add_subcommand("checkpoint", "write back all journaled data now, so that the next start is fast");
   add_node_option(*checkpoint, *node, "on this node");
   on_command(checkpoint, chosen, [node](Session& s) {
-    return show(s, s.client.post(path_at(*node, "/checkpoint"), json::object()),
-                [](const json&, const Style&) -> std::string { return "all shards are checkpointed\n"; });
+    return show(s, s.client.post(path_at(*node, "/checkpoint"), json::object()), saying("all shards are checkpointed"));
   });
 }
 

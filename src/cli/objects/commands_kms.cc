@@ -72,9 +72,7 @@ void add_kms_commands(CLI::App& app, Action& chosen) {
 
   noun.add("list", "list the names of all keys", noun.list(&render_encryption_keys));
   noun.add_named("create", "create a random key, which can't be exported",
-                 noun.create([](const json& answer, const Style&) {
-                   return fmt::format("created encryption key {}\n", text_of(answer, "name"));
-                 }));
+                 noun.create(saying("created encryption key {}", "name")));
   noun.add_named("remove", "remove a key, which makes its objects unreadable for good; asks first, or needs --yes",
                  [noun](Session& s) { return remove_encryption_key(s, noun); });
 

@@ -88,10 +88,6 @@ Printed create_client_key(const Session& session, const std::string& name, const
   return session.json ? key->dump(2) + "\n" : render_new_client_key(*key, options, session.style);
 }
 
-std::string render_resumed_client_key(const json& key, const Style& /*style*/) {
-  return fmt::format("client key {} is {}\n", text_of(key, "name"), text_of(key, "state"));
-}
-
 std::string render_removed_client_key(const json& answer, const Style& /*style*/) {
   return fmt::format("removed client key {}; all nodes refuse it\n{}", text_of(answer, "deleted"),
                      is_set(answer, "drained")
@@ -127,7 +123,7 @@ void add_client_key_commands(CLI::App& app, Action& chosen) {
 
   noun.add("list", "list all client keys", noun.list(&render_client_keys));
   noun.add_named("resume", "accept a key again that a recovery has suspended",
-                 noun.post("/resume", &render_resumed_client_key));
+                 noun.post("/resume", saying("client key {} is {}", "name", "state")));
   noun.add_named("remove", "revoke a key, and wait until no node serves it", noun.remove(&render_removed_client_key))
       ->alias("revoke");
 }

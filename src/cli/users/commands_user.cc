@@ -117,9 +117,7 @@ void add_user_commands(CLI::App& app, Action& chosen) {
 
   const auto send_update = [noun](Session& s) -> Printed {
     if (noun.body().empty()) return wrong_usage("give --display-name, --email, --limited or --no-limited");
-    return show(s, s.client.post(noun.path() + "/update", noun.body()), [](const json& answer, const Style&) {
-      return fmt::format("updated user {}\n", text_of(answer, "user"));
-    });
+    return show(s, s.client.post(noun.path() + "/update", noun.body()), saying("updated user {}", "user"));
   };
   auto* update = noun.add_named(
       "update", "change whether a user is limited, its display name or its email address; an empty text removes one",

@@ -59,9 +59,8 @@ void add_domain_commands(CLI::App& app, Action& chosen) {
   noun.add("test", "test the membership from this node, and name the step that fails",
            [](Session& s) { return show(s, s.client.post("/v1/domain/test", json::object()), &render_domain); });
   noun.add("leave", "serve local users only; restarts Samba", [](Session& s) {
-    return show(s, s.client.remove("/v1/domain"), [](const json& answer, const Style&) {
-      return fmt::format("left the domain; delete the computer account {} there\n", text_of(answer, "deleted"));
-    });
+    return show(s, s.client.remove("/v1/domain"),
+                saying("left the domain; delete the computer account {} there", "deleted"));
   });
 }
 

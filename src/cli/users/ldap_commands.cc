@@ -115,10 +115,8 @@ Printed create_ldap(Session& session, LdapArguments& given) {
 
 Printed remove_ldap(Session& session, const LdapArguments& given) {
   if (session.asks) TRY(confirm("Lock this directory's users out for good? Adding it again creates new users."));
-  return show(session, session.client.remove(given.noun.path()), [](const json& answer, const Style&) {
-    return fmt::format("deleted directory {}; its users are locked out, and keep their buckets\n",
-                       text_of(answer, "deleted"));
-  });
+  return show(session, session.client.remove(given.noun.path()),
+              saying("deleted directory {}; its users are locked out, and keep their buckets", "deleted"));
 }
 
 void add_ldap_settings(CLI::App& command, LdapArguments& given, bool is_new) {

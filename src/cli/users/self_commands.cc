@@ -13,14 +13,14 @@ namespace {
 Printed print_login_token(const Session& session, const std::string& user) {
   TRY(const auto password, read_password("Password: ", false));
   return show(session, session.client.post(kLoginPath, {{"user", user}, {"password", password}}),
-              [](const json& answer, const Style&) { return text_of(answer, "token") + "\n"; });
+              saying("{}", "token"));
 }
 
 Printed change_own_password(const Session& session) {
   TRY(const auto current, read_password("Current password: ", false));
   TRY(const auto wanted, read_password("New password: ", true));
   return show(session, session.client.post("/v1/self/password", {{"password", current}, {"new_password", wanted}}),
-              [](const json&, const Style&) { return "changed your password and ended your logins; log in again\n"; });
+              saying("changed your password and ended your logins; log in again"));
 }
 
 std::string render_self(const json& user, const Style& style) {
