@@ -8,6 +8,7 @@
 #include "cli/commands.h"
 #include "cli/host_secret.h"
 #include "cli/initiators.h"
+#include "cli/noun.h"
 #include "cli/volumes/connected_hosts.h"
 
 namespace cairn::cli {
@@ -137,28 +138,18 @@ constexpr const char* kTargetFooter =
 
 void add_secret_options(CLI::App* admit, const std::shared_ptr<Options>& options) {
   admit->footer("Secrets and keys that are not given stay as they are. An empty one, as in --secret '', is removed.");
-  // The parser would take an empty text for an option that is missing.
-  const auto keep_in = [options](std::optional<std::string> Options::* member) {
-    return [options, member](const std::string& text) { (*options).*member = text; };
-  };
-  auto* secret = admit
-                     ->add_option_function<std::string>(
-                         "--secret", keep_in(&Options::secret),
-                         "the host's secret: 12 to 16 characters for iSCSI CHAP, or the output of nvme "
-                         "gen-dhchap-key for NVMe")
+  auto* secret = add_text_option(*admit, "--secret", options->secret,
+                                 "the host's secret: 12 to 16 characters for iSCSI CHAP, or the output of nvme "
+                                 "gen-dhchap-key for NVMe")
                      ->type_name("SECRET");
-  admit
-      ->add_option_function<std::string>("--target-secret", keep_in(&Options::target_secret),
-                                         "the target's secret, for mutual authentication")
+  add_text_option(*admit, "--target-secret", options->target_secret, "the target's secret, for mutual authentication")
       ->type_name("SECRET");
   admit
       ->add_flag("--new-secret", options->new_secret, "generate the host's secret, and print how to use it on the host")
       ->excludes(secret);
-  auto* tls_key =
-      admit
-          ->add_option_function<std::string>("--tls-key", keep_in(&Options::tls_key),
-                                             "require TLS from this NVMe host, with a key from nvme gen-tls-key")
-          ->type_name("KEY");
+  auto* tls_key = add_text_option(*admit, "--tls-key", options->tls_key,
+                                  "require TLS from this NVMe host, with a key from nvme gen-tls-key")
+                      ->type_name("KEY");
   admit->add_flag("--new-tls-key", options->new_tls_key, "generate a TLS key, and print how to use it on the host")
       ->excludes(tls_key);
 }

@@ -55,6 +55,13 @@ class Noun {
 // A flag that sets a member of `body`, which must outlive the parsing.
 CLI::Option* add_member_flag(CLI::App& command, const char* option, nlohmann::json& body, const char* member,
                              const char* help, bool value = true);
+// The same for an option with a number.
+template <typename Number>
+CLI::Option* add_member_number(CLI::App& command, const char* option, nlohmann::json& body, const char* member,
+                               const char* help) {
+  const auto store = [&body, member](const Number& number) { body[member] = number; };
+  return command.add_option_function<Number>(option, store, help)->type_name("N");
+}
 // Unlike CLI11's own binding, it does not take an empty value for a missing one.
 CLI::Option* add_text_option(CLI::App& command, const char* option, std::optional<std::string>& text, const char* help);
 

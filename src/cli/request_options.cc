@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/utf8.h"
+#include "cli/noun.h"
 
 namespace cairn::cli {
 namespace {
@@ -72,10 +73,8 @@ void add_request_options(CLI::App& app, RequestAdditions& additions) {
     add_initial_labels(command_at(app, command), additions);
   for (const char* command : {"bucket create", "fs create", "fs snapshot create", "snapshot create", "target attach",
                               "target create", "target detach", "target expel", "volume create"}) {
-    command_at(app, command)
-        .add_flag_callback(
-            "--idempotent", [&additions] { additions.members["idempotent"] = true; },
-            "succeed also if it is already as requested");
+    add_member_flag(command_at(app, command), "--idempotent", additions.members, "idempotent",
+                    "succeed also if it is already as requested");
   }
   for (const char* command : {"key create", "token create", "user create"}) {
     command_at(app, command)

@@ -73,11 +73,9 @@ Result<void> store_option(json& member, const std::string& text, BodyOptions::Ty
 
 BodyOptions::BodyOptions(CLI::App& parent, Action& chosen, const char* name, const char* help, Run run)
     : command_(parent.add_subcommand(name, help)), parsed_(std::make_shared<Parsed>()) {
-  command_->callback([&chosen, parsed = parsed_, run = std::move(run)] {
-    chosen = [parsed, run](Session& session) -> Printed {
-      if (!parsed->error.empty()) return wrong_usage(parsed->error);
-      return run(session, parsed->body);
-    };
+  on_command(command_, chosen, [parsed = parsed_, run = std::move(run)](Session& session) -> Printed {
+    if (!parsed->error.empty()) return wrong_usage(parsed->error);
+    return run(session, parsed->body);
   });
 }
 

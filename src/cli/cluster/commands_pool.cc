@@ -6,6 +6,7 @@
 #include "base/printable.h"
 #include "base/units.h"
 #include "cli/cluster/pools.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 
 namespace cairn::cli {
@@ -117,11 +118,8 @@ AdminClient::Answer post_update(const Session& session, const std::string& colle
 
 void add_rule_options(CLI::App& command, PoolOptions& given) {
   command.add_option("name", given.name, "the pool's name")->required()->type_name("NAME");
-  command
-      .add_option_function<uint64_t>(
-          "--replicas", [&given](const uint64_t& count) { given.body["replicas"] = count; },
-          "number of copies of the pool's data, 1 to 7")
-      ->type_name("N");
+  add_member_number<uint64_t>(command, "--replicas", given.body, "replicas",
+                              "number of copies of the pool's data, 1 to 7");
   add_member_option(command, "--failure-domain", given.body, "failure_domain",
                     "device, node, rack or zone: each copy or fragment is in a different one")
       ->type_name("DOMAIN");
@@ -130,11 +128,9 @@ void add_rule_options(CLI::App& command, PoolOptions& given) {
   add_member_option(command, "--erasure", given.body, "erasure",
                     "for a new pool of objects: K data and M parity fragments in place of copies, such as 4+2")
       ->type_name("K+M");
-  command
-      .add_option_function<uint64_t>(
-          "--fragments-per-domain", [&given](const uint64_t& count) { given.body["fragments_per_domain"] = count; },
-          "how many fragments of a stripe may share a failure domain; at first the fewest that fit")
-      ->type_name("N");
+  add_member_number<uint64_t>(
+      command, "--fragments-per-domain", given.body, "fragments_per_domain",
+      "how many fragments of a stripe may share a failure domain; at first the fewest that fit");
   const auto set_classes = [&given](std::vector<std::string> names) {
     std::erase(names, "");
     given.body["storage_classes"] = names;
@@ -146,9 +142,8 @@ void add_rule_options(CLI::App& command, PoolOptions& given) {
       ->delimiter(',')
       ->allow_extra_args(false)
       ->type_name("NAMES");
-  command.add_flag_callback(
-      "--default-for-buckets", [&given] { given.body["default_for_buckets"] = true; },
-      "use it for new buckets that name no pool, as those made over S3");
+  add_member_flag(command, "--default-for-buckets", given.body, "default_for_buckets",
+                  "use it for new buckets that name no pool, as those made over S3");
 }
 
 void add_label_commands(CLI::App& app, Action& chosen, const PoolOptionsPtr& given) {

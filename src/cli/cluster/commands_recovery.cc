@@ -7,6 +7,7 @@
 #include "cli/cluster/losses.h"
 #include "cli/commands.h"
 #include "cli/confirm_plan.h"
+#include "cli/noun.h"
 
 namespace cairn::cli {
 namespace {
@@ -74,10 +75,8 @@ void add_recovery_commands(CLI::App& cluster, Action& chosen) {
   auto* keep =
       add_member_option(*recover, "--keep", *body, "keep", "where replicas have diverged, keep this node's history")
           ->type_name("NODE");
-  recover
-      ->add_flag_callback(
-          "--discard-diverged", [body] { (*body)["discard_diverged"] = true; },
-          "rebuild the replicas that have diverged from their groups")
+  add_member_flag(*recover, "--discard-diverged", *body, "discard_diverged",
+                  "rebuild the replicas that have diverged from their groups")
       ->excludes(keep);
   recover->footer("It says what may be lost, and then asks, or needs --yes. First start every node that still works.");
   on_command(recover, chosen, [body](Session& s) { return recover_cluster(s, *body); });

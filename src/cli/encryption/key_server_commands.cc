@@ -6,6 +6,7 @@
 #include "base/utf8.h"
 #include "cli/encryption/commands.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {
@@ -91,13 +92,11 @@ void add_key_server_commands(CLI::App& kms, Action& chosen) {
   };
   auto* rewrap = add_change("rewrap", "wrap all keys with the newest version of the transit key");
   auto* removal = add_change("remove", "decrypt all keys, store them in the cluster, and forget the server");
-  removal->add_flag_callback(
-      "--store-keys-unencrypted", [body] { (*body)["store_keys_unencrypted"] = true; },
-      "confirm that whoever has a disk may then read the keys");
+  add_member_flag(*removal, "--store-keys-unencrypted", *body, "store_keys_unencrypted",
+                  "confirm that whoever has a disk may then read the keys");
   for (CLI::App* command : {set, rewrap, removal}) {
-    command->add_flag_callback(
-        "--allow-unreadable", [body] { (*body)["allow_unreadable"] = true; },
-        "for a lost server: keep the versions that can't be decrypted as they are, and add new ones");
+    add_member_flag(*command, "--allow-unreadable", *body, "allow_unreadable",
+                    "for a lost server: keep the versions that can't be decrypted as they are, and add new ones");
   }
 }
 

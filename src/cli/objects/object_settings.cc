@@ -152,35 +152,27 @@ void add_quota_command(CLI::App& noun, Action& chosen) {
       "A limit that is not given stays as it is; 0 removes one. Writes over a limit fail; nothing is deleted.\n\n"
       "Examples:\n  cairn {0} quota NAME --size 500GiB --objects 1M\n  cairn {0} quota NAME --none",
       subject->noun));
-  quota->callback([&chosen, subject, options] {
-    chosen = [subject, options](Session& s) { return change_quota(s, *subject, *options); };
-  });
+  on_command(quota, chosen, [subject, options](Session& s) { return change_quota(s, *subject, *options); });
 }
 
 void add_policy_commands(CLI::App& noun, Action& chosen, const char* footer) {
   const auto subject = std::make_shared<Subject>(noun.get_name());
-  auto* policy = noun.add_subcommand("policy", fmt::format("set, show and remove a {}'s policy", subject->noun));
-  policy->require_subcommand(1);
-  policy->footer(footer);
+  auto* policy =
+      add_noun(noun, "policy", fmt::format("set, show and remove a {}'s policy", subject->noun).c_str(), footer);
 
   const auto file = std::make_shared<std::string>();
   auto* set = subject->add_command(*policy, "set", "replace the policy with a JSON document in AWS's policy language");
   set->add_option("file", *file, "the document; - reads standard input")->required()->type_name("FILE");
   const auto body = std::make_shared<json>(json::object());
   if (subject->noun == "user") add_limited_flag(*set, *body);
-  set->callback([&chosen, subject, file, body] {
-    chosen = [subject, file, body](Session& s) { return upload_policy(s, *subject, *file, *body); };
-  });
-  subject->add_command(*policy, "show", "print the policy")->callback([&chosen, subject] {
-    chosen = [subject](Session& s) { return print_policy(s, *subject); };
-  });
-  subject->add_command(*policy, "remove", "remove the policy")->callback([&chosen, subject] {
-    chosen = [subject](Session& s) {
-      return show(s, s.client.remove(subject->path("policy")), [](const json& answer, const Style&) {
-        return fmt::format("{} has no policy now{}\n", subject_of(answer),
-                           is_set(answer, "limited") ? ", and can do nothing that no named policy allows" : "");
-      });
-    };
+  on_command(set, chosen, [subject, file, body](Session& s) { return upload_policy(s, *subject, *file, *body); });
+  on_command(subject->add_command(*policy, "show", "print the policy"), chosen,
+             [subject](Session& s) { return print_policy(s, *subject); });
+  on_command(subject->add_command(*policy, "remove", "remove the policy"), chosen, [subject](Session& s) {
+    return show(s, s.client.remove(subject->path("policy")), [](const json& answer, const Style&) {
+      return fmt::format("{} has no policy now{}\n", subject_of(answer),
+                         is_set(answer, "limited") ? ", and can do nothing that no named policy allows" : "");
+    });
   });
 }
 

@@ -40,9 +40,7 @@ void add_audit_command(CLI::App& app, Action& chosen) {
   add_member_option(*audit, "--contains", *query, "contains", "only entries with this text")->type_name("TEXT");
   add_member_option(*audit, "--limit", *query, "limit", "how many entries to show, at most 250 (50)")->type_name("N");
   add_member_option(*audit, "--cursor", *query, "cursor", "continue after an earlier page")->type_name("CURSOR");
-  audit->callback([&chosen, query] {
-    chosen = [query](Session& s) { return show(s, s.client.get(audit_path(*query)), &render_audit); };
-  });
+  on_command(audit, chosen, [query](Session& s) { return show(s, s.client.get(audit_path(*query)), &render_audit); });
 }
 
 }  // namespace cairn::cli

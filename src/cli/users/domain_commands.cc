@@ -40,9 +40,8 @@ void add_domain_join_command(const Noun& noun) {
   add_member_option(*join, "--name", body, "name", "of the cluster's computer account (default: cairn)")
       ->type_name("NAME");
   add_member_option(*join, "--ou", body, "ou", "where the account is created (default: CN=Computers)")->type_name("DN");
-  join->add_option_function<uint32_t>(
-          "--first-id", [&body](uint32_t id) { body["first_id"] = id; },
-          "a uid is this plus the user's RID (default: as before, or an unused range from 1000000)")
+  add_member_number<uint32_t>(*join, "--first-id", body, "first_id",
+                              "a uid is this plus the user's RID (default: as before, or an unused range from 1000000)")
       ->type_name("ID");
   add_member_flag(*join, "--reuse-ids", body, "reuse_ids",
                   "let --first-id overlap an earlier domain, whose files its users inherit");

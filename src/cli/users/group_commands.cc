@@ -39,11 +39,8 @@ void add_group_settings(CLI::App& command, json& body) {
                     "of its members in the console and the admin API: none, viewer, operator or administrator")
       ->type_name("ROLE");
   add_member_option(command, "--description", body, "description", "what the group is for")->type_name("TEXT");
-  command
-      .add_option_function<uint32_t>(
-          "--gid", [&body](uint32_t gid) { body["gid"] = gid; },
-          "the number by which files and their ACLs name the group; 0: none")
-      ->type_name("N");
+  add_member_number<uint32_t>(command, "--gid", body, "gid",
+                              "the number by which files and their ACLs name the group; 0: none");
 }
 
 }  // namespace
