@@ -6,6 +6,7 @@
 #include "base/printable.h"
 #include "cli/commands.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 #include "cli/objects/conversion.h"
 #include "cli/objects/object_settings.h"
 
@@ -35,6 +36,11 @@ std::string pool_text(const json& bucket) {
 std::string index_text(const json& bucket) {
   const uint64_t ranges = number_of(bucket, "index_ranges");
   return ranges == 0 ? "unknown" : fmt::format("{} key range{}", ranges, ranges == 1 ? "" : "s");
+}
+
+std::string render_accepted_bucket_loss(const json& answer, const Style& /*style*/) {
+  return fmt::format("bucket {}: accepted the loss of {} key ranges\n", text_of(answer, "name"),
+                     number_of(answer, "key_ranges"));
 }
 
 // Empty: the removal destroys nothing, or will be refused.
@@ -75,78 +81,58 @@ std::string render_bucket(const json& answer, const Style& style) {
 }
 
 void add_bucket_commands(CLI::App& app, Action& chosen) {
-  auto* bucket = add_noun(
-      app, "bucket", "manage buckets, their owners, quotas, versioning and policies",
+  const Noun noun(
+      app, chosen, "bucket", "/v1/buckets", "the bucket's name",
+      "manage buckets, their owners, quotas, versioning and policies",
       "Examples:\n  cairn bucket create photos --user alice\n  cairn bucket show photos\n"
       "  cairn bucket quota photos --size 500GiB\n  cairn bucket versioning photos enable\n  cairn bucket remove "
       "photos");
 
-  add_get_command(*bucket, chosen, "list", "list all buckets", "/v1/buckets", &render_buckets);
+  noun.add("list", "list all buckets", noun.list(&render_buckets));
+
+  auto* create = noun.add_named("create", "create a bucket", noun.create(saying("created bucket {}", "name")));
+  add_member_option(*create, "--user", noun.body(), "user", "its owner; default: the administrator")->type_name("NAME");
+  add_member_option(*create, "--pool", noun.body(), "pool",
+                    "the pool that stores it; default: the pool for new buckets")
+      ->type_name("NAME");
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
-  const auto name = std::make_shared<std::string>();
-  const auto count = std::make_shared<bool>(false);
-  const auto add_named = [&](const char* command, const char* help) {
-    auto* sub = bucket->add_subcommand(command, help);
-    sub->add_option("name", *name, "the bucket's name")->required()->type_name("NAME");
-    return sub;
-  };
-
-  const auto body = std::make_shared<json>(json::object());
-  auto* create = add_named("create", "create a bucket");
-  add_member_option(*create, "--user", *body, "user", "its owner; default: the administrator")->type_name("NAME");
-  add_member_option(*create, "--pool", *body, "pool", "the pool that stores it; default: the pool for new buckets")
-      ->type_name("NAME");
-  on_command(create, chosen, [name, body](Session& s) {
-    (*body)["name"] = *name;
-    return show(s, s.client.post("/v1/buckets", *body), saying("created bucket {}", "name"));
-  });
-  auto lost = std::make_shared<bool>(false);
-  auto* removal = add_named("remove", "remove an empty bucket");
-  removal->add_flag("--lost", *lost, "also if its index is unavailable, so that it may not be empty");
-  on_command(removal, chosen, [name, lost](Session& s) -> Printed {
-    if (const std::string question = s.asks ? bucket_removal_question(s, *name, *lost) : ""; !question.empty()) {
+  const auto lost = std::make_shared<bool>(false);
+  auto* removal = noun.add_named("remove", "remove an empty bucket", [noun, lost](Session& s) -> Printed {
+    if (const std::string question = s.asks ? bucket_removal_question(s, noun.name(), *lost) : ""; !question.empty()) {
       TRY(confirm(question));
     }
-    return show(s, s.client.remove("/v1/buckets/" + percent_encode(*name) + (*lost ? "?lost=true" : "")),
-                saying("deleted bucket {}", "deleted"));
+    return show(s, s.client.remove(noun.path() + (*lost ? "?lost=true" : "")), saying("deleted bucket {}", "deleted"));
   });
-  auto* info = add_named("show", "show a bucket's owner, usage and settings");
+  removal->add_flag("--lost", *lost, "also if its index is unavailable, so that it may not be empty");
+
+  const auto count = std::make_shared<bool>(false);
+  auto* info = noun.add_named("show", "show a bucket's owner, usage and settings", [noun, count](Session& s) {
+    return show(s, s.client.get(noun.path() + (*count ? "?count=true" : "")), &render_bucket);
+  });
   info->add_flag(
       "--count", *count,
       "wait until its objects and bytes are counted, which takes long once for a large bucket of an older release");
-  on_command(info, chosen, [name, count](Session& s) {
-    return show(s, s.client.get("/v1/buckets/" + percent_encode(*name) + (*count ? "?count=true" : "")),
-                &render_bucket);
-  });
-  on_command(add_named("accept-loss", "stop reporting the keys that the bucket's index has lost"), chosen,
-             [name](Session& s) {
-               return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/accept-loss", json::object()),
-                           [](const json& answer, const Style&) {
-                             return fmt::format("bucket {}: accepted the loss of {} key ranges\n",
-                                                text_of(answer, "name"), number_of(answer, "key_ranges"));
-                           });
-             });
 
-  const auto value = std::make_shared<std::string>();
-  auto* owner = add_named("owner", "give a bucket to another user; its policy and Swift ACLs stay");
-  owner->add_option("user", *value, "the new owner")->required()->type_name("USER");
-  on_command(owner, chosen, [name, value](Session& s) {
-    return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/owner", {{"user", *value}}),
-                saying("bucket {} belongs to {}", "name", "user"));
+  noun.add_named("accept-loss", "stop reporting the keys that the bucket's index has lost",
+                 noun.post("/accept-loss", &render_accepted_bucket_loss));
+
+  auto* owner = noun.add_named("owner", "give a bucket to another user; its policy and Swift ACLs stay",
+                               noun.post("/owner", saying("bucket {} belongs to {}", "name", "user")));
+  add_member_option(*owner, "user", noun.body(), "user", "the new owner")->required()->type_name("USER");
+
+  const auto state = std::make_shared<std::string>();
+  auto* versioning = noun.add_named("versioning", "enable or suspend a bucket's versioning", [noun, state](Session& s) {
+    noun.body()["versioning"] = *state == "enable" ? "enabled" : "suspended";
+    return noun.post("/versioning", saying("versioning of bucket {} is {}", "name", "versioning"))(s);
   });
-  auto* versioning = add_named("versioning", "enable or suspend a bucket's versioning");
-  versioning->add_option("state", *value, "suspending keeps the versions that exist")
+  versioning->add_option("state", *state, "suspending keeps the versions that exist")
       ->required()
       ->check(CLI::IsMember({"enable", "suspend"}));
-  on_command(versioning, chosen, [name, value](Session& s) {
-    const json change = {{"versioning", *value == "enable" ? "enabled" : "suspended"}};
-    return show(s, s.client.post("/v1/buckets/" + percent_encode(*name) + "/versioning", change),
-                saying("versioning of bucket {} is {}", "name", "versioning"));
-  });
-  add_convert_command(*bucket, chosen);
-  add_quota_command(*bucket, chosen);
-  add_policy_commands(*bucket, chosen,
+
+  add_convert_command(noun.app(), chosen);
+  add_quota_command(noun.app(), chosen);
+  add_policy_commands(noun.app(), chosen,
                       "No policy applies to these commands, so they also undo one that locks everybody out.\n\n"
                       "Examples:\n  cairn bucket policy set photos policy.json\n  cairn bucket policy remove photos");
 }

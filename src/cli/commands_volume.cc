@@ -10,6 +10,7 @@
 #include "cli/commands.h"
 #include "cli/initiators.h"
 #include "cli/input.h"
+#include "cli/noun.h"
 #include "cli/volumes/connected_hosts.h"
 #include "cli/volumes/corrupt_ranges.h"
 
@@ -194,20 +195,9 @@ void add_create(CLI::App& volume, Action& chosen) {
   on_command(create_volume, chosen, [wanted](Session& s) { return make_volume(s, *wanted); });
 }
 
-void add_widen(CLI::App& volume, Action& chosen) {
-  const auto name = std::make_shared<std::string>();
-  const auto width = std::make_shared<std::string>();
-  auto* widen = volume.add_subcommand("widen", "spread a volume over more groups while it is in use");
-  widen->add_option("name", *name, "the volume's name")->required()->type_name("NAME");
-  widen->add_option("width", *width, "the new number of groups")->required()->type_name("N");
-  widen->footer("A width can only grow. A volume shares it with its source and its clones.");
-  on_command(widen, chosen, [name, width](Session& s) {
-    return show(s, s.client.post(volume_path(*name) + "/update", {{"width", *width}}),
-                [](const json& answer, const Style&) {
-                  return fmt::format("volume {} has width {}\n", text_of(answer, "name"), describe_width(answer)) +
-                         note_of_pending_splits(answer);
-                });
-  });
+std::string render_widened(const json& volume, const Style& /*style*/) {
+  return fmt::format("volume {} has width {}\n", text_of(volume, "name"), describe_width(volume)) +
+         note_of_pending_splits(volume);
 }
 
 // Names what else accept-loss changes. Asks only on a terminal, so that scripts go on.
@@ -294,59 +284,54 @@ std::string render_volume(const json& answer, const Style& style) {
 }
 
 void add_volume_commands(CLI::App& app, Action& chosen) {
-  auto* volume = add_noun(app, "volume", "manage block volumes, served over NVMe-oF and iSCSI",
-                          "Examples:\n"
-                          "  cairn volume create vm1 20GiB         create a volume and print how to connect\n"
-                          "  cairn volume import vm2 disk.qcow2    create a volume from a disk image\n"
-                          "  cairn volume show vm1                 show its space usage and how to connect\n"
-                          "  cairn volume resize vm1 40GiB         resize it online\n"
-                          "  cairn volume stats --watch            watch the I/O of all volumes\n\n"
-                          "Snapshots and clones: cairn snapshot --help. Host access: cairn target --help.");
-  add_create(*volume, chosen);
+  const Noun noun(app, chosen, "volume", "/v1/volumes", "the volume's name",
+                  "manage block volumes, served over NVMe-oF and iSCSI",
+                  "Examples:\n"
+                  "  cairn volume create vm1 20GiB         create a volume and print how to connect\n"
+                  "  cairn volume import vm2 disk.qcow2    create a volume from a disk image\n"
+                  "  cairn volume show vm1                 show its space usage and how to connect\n"
+                  "  cairn volume resize vm1 40GiB         resize it online\n"
+                  "  cairn volume stats --watch            watch the I/O of all volumes\n\n"
+                  "Snapshots and clones: cairn snapshot --help. Host access: cairn target --help.");
+  add_create(noun.app(), chosen);
 
-  add_get_command(*volume, chosen, "list", "list all volumes", "/v1/volumes", &render_volumes);
+  noun.add("list", "list all volumes", noun.list(&render_volumes));
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
-  const auto name = std::make_shared<std::string>();
-  const auto value = std::make_shared<std::string>();
+  const auto size = std::make_shared<std::string>();
   const auto force = std::make_shared<bool>(false);
-  const auto add_named = [&](const char* command, const char* help) {
-    auto* sub = volume->add_subcommand(command, help);
-    sub->add_option("name", *name, "the volume's name")->required()->type_name("NAME");
-    return sub;
-  };
 
-  on_command(add_named("show", "show a volume, its space usage and how to connect"), chosen,
-             [name](Session& s) { return show_with_connection(s, s.client.get(volume_path(*name))); });
+  noun.add_named("show", "show a volume, its space usage and how to connect",
+                 [noun](Session& s) { return show_with_connection(s, s.client.get(noun.path())); });
 
-  auto* resized = add_named("resize", "change a volume's size while it is in use");
-  resized->add_option("size", *value, "the new size, such as 40GiB")->required()->type_name("SIZE");
+  auto* resized = noun.add_named("resize", "change a volume's size while it is in use",
+                                 [noun, size, force](Session& s) { return resize(s, noun.name(), *size, *force); });
+  resized->add_option("size", *size, "the new size, such as 40GiB")->required()->type_name("SIZE");
   resized->add_flag("--shrink", *force, "allow shrinking; data beyond the new size is lost");
   resized->footer("Hosts detect the new size automatically. Then grow the file system with resize2fs or xfs_growfs.");
-  on_command(resized, chosen, [name, value, force](Session& s) { return resize(s, *name, *value, *force); });
 
-  add_widen(*volume, chosen);
+  auto* widen = noun.add_named("widen", "spread a volume over more groups while it is in use",
+                               noun.post("/update", &render_widened));
+  add_member_option(*widen, "width", noun.body(), "width", "the new number of groups")->required()->type_name("N");
+  widen->footer("A width can only grow. A volume shares it with its source and its clones.");
 
-  auto* renamed = add_named("rename", "rename a volume; connected hosts are not affected");
-  renamed->add_option("new-name", *value, "the new name")->required()->type_name("NEW-NAME");
-  on_command(renamed, chosen, [name, value](Session& s) {
-    return show(s, s.client.post(volume_path(*name) + "/rename", {{"name", *value}}),
-                saying("renamed the volume to {}", "name"));
-  });
+  auto* renamed = noun.add_named("rename", "rename a volume; connected hosts are not affected",
+                                 noun.post("/rename", saying("renamed the volume to {}", "name")));
+  add_member_option(*renamed, "new-name", noun.body(), "name", "the new name")->required()->type_name("NEW-NAME");
 
-  auto* accepted = add_named("accept-loss", "make the ranges that were lost with a device read as zeroes");
+  auto* accepted = noun.add_named("accept-loss", "make the ranges that were lost with a device read as zeroes",
+                                  [noun](Session& s) { return accept_volume_loss(s, noun.name()); });
   accepted->footer(
       "This also applies to the volume's snapshots and clones. If you have a backup, remove the volume and restore it "
       "instead.\nCorrupt pages are not changed: they are listed with what to do, and the exit code is 1.");
-  on_command(accepted, chosen, [name](Session& s) { return accept_volume_loss(s, *name); });
 
-  auto* removed = add_named("remove", "remove a volume and all its data; clones of it are not affected");
+  auto* removed = noun.add_named("remove", "remove a volume and all its data; clones of it are not affected",
+                                 [noun, force](Session& s) { return remove_volume(s, noun.name(), *force); });
   removed->add_flag("--snapshots", *force, "also remove its snapshots");
-  on_command(removed, chosen, [name, force](Session& s) { return remove_volume(s, *name, *force); });
 
-  add_volume_salvage_command(*volume, chosen);
-  add_activity_commands(*volume, chosen);
-  add_image_commands(*volume, chosen);
+  add_volume_salvage_command(noun.app(), chosen);
+  add_activity_commands(noun.app(), chosen);
+  add_image_commands(noun.app(), chosen);
 }
 
 }  // namespace cairn::cli

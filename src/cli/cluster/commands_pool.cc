@@ -12,13 +12,6 @@
 namespace cairn::cli {
 namespace {
 
-// What the parser writes after the commands have been added.
-struct PoolOptions {
-  std::string name;
-  json body = json::object();
-};
-using PoolOptionsPtr = std::shared_ptr<PoolOptions>;
-
 // What is unavailable although the pool's own groups serve, or "".
 std::string blocker_of(const json& pool) {
   if (number_of(part_of(pool, "groups"), "unavailable") > 0) return "";
@@ -109,31 +102,29 @@ std::string render_device_class(const json& device, const Style&) {
 }
 
 // Posts the options to COLLECTION/NAME/update. `wanted` names them, for the case that none is given.
-AdminClient::Answer post_update(const Session& session, const std::string& collection, const PoolOptions& given,
-                                const char* wanted) {
-  if (given.name.empty()) return wrong_usage("the name is empty");
-  if (given.body.empty()) return wrong_usage(fmt::format("give {}", wanted));
-  return session.client.post(fmt::format("/v1/{}/{}/update", collection, percent_encode(given.name)), given.body);
+AdminClient::Answer post_update(const Session& session, const std::string& collection, const std::string& name,
+                                const json& body, const char* wanted) {
+  if (name.empty()) return wrong_usage("the name is empty");
+  if (body.empty()) return wrong_usage(fmt::format("give {}", wanted));
+  return session.client.post(fmt::format("/v1/{}/{}/update", collection, percent_encode(name)), body);
 }
 
-void add_rule_options(CLI::App& command, PoolOptions& given) {
-  command.add_option("name", given.name, "the pool's name")->required()->type_name("NAME");
-  add_member_number<uint64_t>(command, "--replicas", given.body, "replicas",
-                              "number of copies of the pool's data, 1 to 7");
-  add_member_option(command, "--failure-domain", given.body, "failure_domain",
+void add_rule_options(CLI::App& command, json& body) {
+  add_member_number<uint64_t>(command, "--replicas", body, "replicas", "number of copies of the pool's data, 1 to 7");
+  add_member_option(command, "--failure-domain", body, "failure_domain",
                     "device, node, rack or zone: each copy or fragment is in a different one")
       ->type_name("DOMAIN");
-  add_member_option(command, "--class", given.body, "class", "use only devices of this class; any: all devices")
+  add_member_option(command, "--class", body, "class", "use only devices of this class; any: all devices")
       ->type_name("CLASS");
-  add_member_option(command, "--erasure", given.body, "erasure",
+  add_member_option(command, "--erasure", body, "erasure",
                     "for a new pool of objects: K data and M parity fragments in place of copies, such as 4+2")
       ->type_name("K+M");
   add_member_number<uint64_t>(
-      command, "--fragments-per-domain", given.body, "fragments_per_domain",
+      command, "--fragments-per-domain", body, "fragments_per_domain",
       "how many fragments of a stripe may share a failure domain; at first the fewest that fit");
-  const auto set_classes = [&given](std::vector<std::string> names) {
+  const auto set_classes = [&body](std::vector<std::string> names) {
     std::erase(names, "");
-    given.body["storage_classes"] = names;
+    body["storage_classes"] = names;
   };
   command
       .add_option_function<std::vector<std::string>>(
@@ -142,26 +133,29 @@ void add_rule_options(CLI::App& command, PoolOptions& given) {
       ->delimiter(',')
       ->allow_extra_args(false)
       ->type_name("NAMES");
-  add_member_flag(command, "--default-for-buckets", given.body, "default_for_buckets",
+  add_member_flag(command, "--default-for-buckets", body, "default_for_buckets",
                   "use it for new buckets that name no pool, as those made over S3");
 }
 
-void add_label_commands(CLI::App& app, Action& chosen, const PoolOptionsPtr& given) {
+void add_label_commands(CLI::App& app, Action& chosen) {
+  // The parser writes them after the commands have been added.
+  const auto name = std::make_shared<std::string>();
+  const auto body = std::make_shared<json>(json::object());
   auto* node = app.get_subcommand("node")->add_subcommand("set", "set a node's rack and zone");
-  node->add_option("node", given->name, "the node's name, id or address")->required();
-  add_member_option(*node, "--rack", given->body, "rack", "its rack; '' removes it")->type_name("NAME");
-  add_member_option(*node, "--zone", given->body, "zone", "its zone; '' removes it")->type_name("NAME");
-  on_command(node, chosen, [given](Session& s) {
-    return show(s, post_update(s, "nodes", *given, "--rack, --zone or both"), &render_node_labels);
+  node->add_option("node", *name, "the node's name, id or address")->required();
+  add_member_option(*node, "--rack", *body, "rack", "its rack; '' removes it")->type_name("NAME");
+  add_member_option(*node, "--zone", *body, "zone", "its zone; '' removes it")->type_name("NAME");
+  on_command(node, chosen, [name, body](Session& s) {
+    return show(s, post_update(s, "nodes", *name, *body, "--rack, --zone or both"), &render_node_labels);
   });
 
   auto* device = app.get_subcommand("device")->add_subcommand("set", "set a device's class");
-  device->add_option("device", given->name, "the device's path, id or id prefix")->required()->type_name("DEVICE");
-  add_member_option(*device, "--class", given->body, "class", "a name for pools to select it by; '' removes it")
+  device->add_option("device", *name, "the device's path, id or id prefix")->required()->type_name("DEVICE");
+  add_member_option(*device, "--class", *body, "class", "a name for pools to select it by; '' removes it")
       ->type_name("CLASS");
-  on_command(device, chosen, [given](Session& s) -> Printed {
-    TRY(const auto found, find_device(s, given->name));
-    return show(s, post_update(s, "devices", {text_of(found, "id"), given->body}, "--class"), &render_device_class);
+  on_command(device, chosen, [name, body](Session& s) -> Printed {
+    TRY(const auto found, find_device(s, *name));
+    return show(s, post_update(s, "devices", text_of(found, "id"), *body, "--class"), &render_device_class);
   });
 }
 
@@ -195,49 +189,35 @@ std::string tolerance_lines(const json& answer, const Style& style) {
 }
 
 void add_pool_commands(CLI::App& app, Action& chosen) {
-  const auto given = std::make_shared<PoolOptions>();
-  auto* pool = add_noun(app, "pool", "manage pools: how many copies data has, and on which devices",
-                        "Examples:\n"
-                        "  cairn device set /dev/nvme1n1 --class nvme\n"
-                        "  cairn pool create fast --class nvme\n"
-                        "  cairn volume create db 100GiB --pool fast\n"
-                        "  cairn pool set default --replicas 3 --failure-domain rack\n"
-                        "  cairn pool create archive --erasure 4+2 --default-for-buckets");
-  add_get_command(*pool, chosen, "list", "list the pools with their rules and space", "/v1/pools", &render_pools);
+  const Noun noun(app, chosen, "pool", "/v1/pools", "the pool's name",
+                  "manage pools: how many copies data has, and on which devices",
+                  "Examples:\n"
+                  "  cairn device set /dev/nvme1n1 --class nvme\n"
+                  "  cairn pool create fast --class nvme\n"
+                  "  cairn volume create db 100GiB --pool fast\n"
+                  "  cairn pool set default --replicas 3 --failure-domain rack\n"
+                  "  cairn pool create archive --erasure 4+2 --default-for-buckets");
+  noun.add("list", "list the pools with their rules and space", noun.list(&render_pools));
 
-  auto* create = pool->add_subcommand("create", "create a pool");
-  add_rule_options(*create, *given);
+  auto* create = noun.add_named("create", "create a pool", noun.create(&render_pool_row));
+  add_rule_options(*create, noun.body());
   create->footer("Without options it has the default pool's replica count, on different nodes and any device.");
-  on_command(create, chosen, [given](Session& s) {
-    given->body["name"] = given->name;
-    return show(s, s.client.post("/v1/pools", given->body), &render_pool_row);
-  });
 
-  auto* set = pool->add_subcommand("set", "change a pool's rule while it is in use");
-  add_rule_options(*set, *given);
-  set->footer("A rule that can't be met is refused before anything moves.");
-  on_command(set, chosen, [given](Session& s) -> Printed {
-    if (number_of(given->body, "replicas") == 1) {
-      TRY(scrub_before_last_copy(s, given->name));
+  auto* set = noun.add_named("set", "change a pool's rule while it is in use", [noun](Session& s) -> Printed {
+    constexpr const char* kWanted =
+        "--replicas, --failure-domain, --class, --fragments-per-domain, --storage-class or --default-for-buckets";
+    if (number_of(noun.body(), "replicas") == 1) {
+      TRY(scrub_before_last_copy(s, noun.name()));
     }
-    return show(s,
-                post_update(s, "pools", *given,
-                            "--replicas, --failure-domain, --class, --fragments-per-domain, --storage-class or "
-                            "--default-for-buckets"),
-                &render_changed_pool);
+    return show(s, post_update(s, "pools", noun.name(), noun.body(), kWanted), &render_changed_pool);
   });
+  add_rule_options(*set, noun.body());
+  set->footer("A rule that can't be met is refused before anything moves.");
 
-  auto* shown = pool->add_subcommand("show", "show a pool, and the devices that hold its data");
-  shown->add_option("name", given->name, "the pool's name")->required()->type_name("NAME");
-  on_command(shown, chosen, [given](Session& s) {
-    return show(s, s.client.get("/v1/pools/" + percent_encode(given->name)), &render_pool);
-  });
-  auto* remove = pool->add_subcommand("remove", "remove a pool that no bucket, volume or file system uses");
-  remove->add_option("name", given->name, "the pool's name")->required()->type_name("NAME");
-  on_command(remove, chosen, [given](Session& s) {
-    return show(s, s.client.remove("/v1/pools/" + percent_encode(given->name)), saying("removed pool {}", "deleted"));
-  });
-  add_label_commands(app, chosen, given);
+  noun.add_named("show", "show a pool, and the devices that hold its data", noun.get(&render_pool));
+  noun.add_named("remove", "remove a pool that no bucket, volume or file system uses",
+                 noun.remove(saying("removed pool {}", "deleted")));
+  add_label_commands(app, chosen);
 }
 
 }  // namespace cairn::cli

@@ -8,6 +8,7 @@
 
 #include "cli/commands.h"
 #include "cli/initiators.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/options.h"
 #include "system/terminal.h"
@@ -15,16 +16,12 @@
 namespace cairn::cli {
 namespace {
 
-// What the parser writes after the commands have been added.
-struct ShareOptions {
+// What the parser writes after the command has been added.
+struct PasswordOptions {
   std::string name;
-  std::vector<std::string> users;
   json body = json::object();
-  std::optional<uint32_t> uid;
   bool removes = false;
 };
-
-std::string share_path(std::string_view name) { return "/v1/shares/" + percent_encode(name); }
 
 std::string smb_state_note(const json& answer, const Style& style) {
   const json& smb = part_of(answer, "smb");
@@ -101,7 +98,7 @@ std::string render_shares(const json& answer, const Style& style) {
   return table.render(style) + smb_state_note(answer, style);
 }
 
-std::expected<std::string, Failure> change_password(const Session& session, const ShareOptions& options) {
+std::expected<std::string, Failure> change_password(const Session& session, const PasswordOptions& options) {
   const std::string user_path = "/v1/users/" + percent_encode(options.name);
   if (options.removes) {
     return show(session, session.client.remove(user_path + "/password"),
@@ -114,7 +111,6 @@ std::expected<std::string, Failure> change_password(const Session& session, cons
   TRY(const auto password, read_password("Password: ", true));
   json body = options.body;
   body["password"] = password;
-  if (options.uid) body["uid"] = *options.uid;
   return show(session, session.client.post(user_path + "/password", body), [](const json& answer, const Style&) {
     return fmt::format(
         "set the password of user {}, whose uid is {}\n{}", text_of(answer, "user"), number_of(answer, "uid"),
@@ -123,16 +119,13 @@ std::expected<std::string, Failure> change_password(const Session& session, cons
 }
 
 void add_password_command(CLI::App& user, Action& chosen) {
-  const auto options = std::make_shared<ShareOptions>();
+  const auto options = std::make_shared<PasswordOptions>();
   auto* password =
       user.add_subcommand("password", "set a user's password for SMB and the console, from standard input");
   password->add_option("name", options->name, "the user's name")->required()->type_name("NAME");
-  auto* uid = password
-                  ->add_option_function<uint32_t>(
-                      "--uid", [options](uint32_t value) { options->uid = value; },
-                      "the owner of the user's files, as NFS and FUSE show it; default: a new number; existing files "
-                      "keep their owner")
-                  ->type_name("N");
+  auto* uid = add_member_number<uint32_t>(
+      *password, "--uid", options->body, "uid",
+      "the owner of the user's files, as NFS and FUSE show it; default: a new number; existing files keep their owner");
   auto* for_smb = password->add_flag_function(
       "--smb,!--no-smb", [options](int64_t count) { options->body["smb"] = count > 0; },
       "whether it also works for SMB, which stores a weak hash; default: as before, and at first it does");
@@ -147,65 +140,53 @@ void add_password_command(CLI::App& user, Action& chosen) {
 
 void add_share_commands(CLI::App& app, Action& chosen) {
   add_password_command(*app.get_subcommand("user"), chosen);
-  auto* share =
-      add_noun(app, "share", "manage SMB shares and their users",
-               "Examples:\n  cairn user password alice\n  cairn share create projects --fs projects --user alice\n"
-               "  cairn share allow projects bob --read-only");
-  const auto options = std::make_shared<ShareOptions>();
-  const auto add = [&](const char* verb, const char* help, auto action) {
-    auto* command = share->add_subcommand(verb, help);
-    command->add_option("name", options->name, "the share's name")->required()->type_name("NAME");
-    on_command(command, chosen, [options, action](Session& s) { return action(s, *options); });
-    return command;
-  };
-  add_get_command(*share, chosen, "list", "list all shares", "/v1/shares", &render_shares);
+  const Noun noun(app, chosen, "share", "/v1/shares", "the share's name", "manage SMB shares and their users",
+                  "Examples:\n  cairn user password alice\n  cairn share create projects --fs projects --user alice\n"
+                  "  cairn share allow projects bob --read-only");
+  json& body = noun.body();
+  noun.add("list", "list all shares", noun.list(&render_shares));
 
-  auto* create = add("create", "serve a file system by SMB", [](const Session& s, ShareOptions its) {
-    its.body["name"] = its.name;
-    its.body["users"] = its.users;
-    return show(s, s.client.post("/v1/shares", its.body), std::bind_front(&render_new_share, std::cref(s)));
+  const auto users = std::make_shared<std::vector<std::string>>();
+  auto* create = noun.add_named("create", "serve a file system by SMB", [noun, users](Session& s) {
+    noun.body()["users"] = *users;
+    return noun.create(std::bind_front(&render_new_share, std::cref(s)))(s);
   });
-  add_member_option(*create, "--fs", options->body, "file_system", "the file system")->required()->type_name("FS");
-  create->add_option("--user", options->users, "a user who may read and write; can be repeated")
+  add_member_option(*create, "--fs", body, "file_system", "the file system")->required()->type_name("FS");
+  create->add_option("--user", *users, "a user who may read and write; can be repeated")
       ->allow_extra_args(false)
       ->delimiter(',')
       ->type_name("USER");
-  add_member_option(*create, "--profile", options->body, "profile",
+  add_member_option(*create, "--profile", body, "profile",
                     "shared (default): NFS and FUSE may write too; smb-only: they may not, and clients cache")
       ->type_name("PROFILE");
-  add_member_option(*create, "--acls", options->body, "acls",
+  add_member_option(*create, "--acls", body, "acls",
                     "posix: one ACL binds SMB, NFS and FUSE; windows: exact Windows ACLs, which bind only SMB; "
                     "default: posix, unless the share is smb-only or the file system has Windows ACLs")
       ->type_name("KIND");
-  create->add_flag_callback(
-      "--encrypt", [options] { options->body["encrypt"] = true; }, "refuse clients that don't encrypt");
+  add_member_flag(*create, "--encrypt", body, "encrypt", "refuse clients that don't encrypt");
 
-  add("show", "show a share's users, and how to connect", [](const Session& s, const ShareOptions& its) {
-    return show(s, s.client.get(share_path(its.name)), std::bind_front(&render_share, std::cref(s)));
-  });
-  add("remove", "remove a share and disconnect its clients; the files stay",
-      [](const Session& s, const ShareOptions& its) {
-        return show(s, s.client.remove(share_path(its.name)), saying("deleted share {}", "deleted"));
-      });
+  noun.add_named("show", "show a share's users, and how to connect",
+                 [noun](Session& s) { return noun.get(std::bind_front(&render_share, std::cref(s)))(s); });
+  noun.add_named("remove", "remove a share and disconnect its clients; the files stay",
+                 noun.remove(saying("deleted share {}", "deleted")));
 
   const auto add_for_user = [&](const char* verb, const char* help) {
-    auto* command = add(verb, help, [verb](const Session& s, const ShareOptions& its) -> Printed {
-      if (!its.body.contains("user") && !its.body.contains("group"))
+    auto* command = noun.add_named(verb, help, [noun, verb](Session& s) -> Printed {
+      if (!noun.body().contains("user") && !noun.body().contains("group"))
         return wrong_usage("give a user, or --group GROUP");
-      return show(s, s.client.post(share_path(its.name) + "/" + verb, its.body), &render_changed_share);
+      return show(s, s.client.post(noun.path() + "/" + verb, noun.body()), &render_changed_share);
     });
-    auto* user = add_member_option(*command, "user", options->body, "user", "the user's name")->type_name("USER");
-    add_member_option(*command, "--group", options->body, "group", "a group's members instead")
+    auto* user = add_member_option(*command, "user", body, "user", "the user's name")->type_name("USER");
+    add_member_option(*command, "--group", body, "group", "a group's members instead")
         ->type_name("GROUP")
         ->excludes(user);
     return command;
   };
   auto* allow = add_for_user("allow", "let a user read and write, or change its access");
   auto* read_only = allow->add_flag_callback(
-      "--read-only,--ro", [options] { options->body["access"] = "read-only"; }, "refuse the user's changes");
-  allow
-      ->add_flag_callback(
-          "--admin", [options] { options->body["access"] = "admin"; }, "the user acts as root, whatever ACLs say")
+      "--read-only,--ro", [&body] { body["access"] = "read-only"; }, "refuse the user's changes");
+  allow->add_flag_callback(
+           "--admin", [&body] { body["access"] = "admin"; }, "the user acts as root, whatever ACLs say")
       ->excludes(read_only);
   add_for_user("revoke", "take a user's access away, and disconnect it");
 }
