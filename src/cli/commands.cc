@@ -4,6 +4,7 @@
 
 #include "base/printable.h"
 #include "base/units.h"
+#include "cli/input.h"
 
 namespace cairn::cli {
 namespace {
@@ -98,6 +99,11 @@ std::string render_labels(const nlohmann::json& resource, size_t width) {
 }
 
 std::string volume_path(std::string_view name) { return "/v1/volumes/" + percent_encode(name); }
+
+std::expected<void, Failure> confirm_if_asking(const Session& session, std::string_view question) {
+  if (!session.asks) return {};
+  return confirm(question);
+}
 
 std::expected<uint64_t, Failure> size_of(std::string_view text) {
   const auto bytes = parse_size(text);

@@ -115,6 +115,9 @@ std::string render_labels(const nlohmann::json& resource, size_t width);
 
 // Where the API has a volume.
 std::string volume_path(std::string_view name);
+// Succeeds without the question if nobody can answer it, or with --yes.
+std::expected<void, Failure> confirm_if_asking(const Session& session, std::string_view question);
+
 // A size that somebody has typed; else a failure that says what one looks like.
 std::expected<uint64_t, Failure> size_of(std::string_view text);
 // What was parsed from an option, or a failure that names the option.

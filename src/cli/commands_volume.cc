@@ -9,7 +9,6 @@
 #include "base/units.h"
 #include "cli/commands.h"
 #include "cli/initiators.h"
-#include "cli/input.h"
 #include "cli/noun.h"
 #include "cli/volumes/connected_hosts.h"
 #include "cli/volumes/corrupt_ranges.h"
@@ -211,8 +210,7 @@ std::expected<void, Failure> confirm_shared_losses(const Session& session, const
   if (names.empty()) return {};
   fmt::print(stderr, "The lost ranges of {} will also read as zeroes in its snapshots, and may in its clones:\n{}",
              name, names);
-  if (!session.asks) return {};
-  return confirm("Accept the loss for them too?");
+  return confirm_if_asking(session, "Accept the loss for them too?");
 }
 
 Printed accept_volume_loss(Session& session, const std::string& name) {

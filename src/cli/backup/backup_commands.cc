@@ -43,9 +43,7 @@ Printed restore_backup(Session& session, json body) {
 }
 
 Printed remove_backup(Session& session, json body) {
-  if (session.asks) {
-    TRY(confirm(fmt::format("Remove backup {} for good?", text_of(body, "id"))));
-  }
+  TRY(confirm_if_asking(session, fmt::format("Remove backup {} for good?", text_of(body, "id"))));
   return run_job_on(session, std::move(body), "backups", "id", "remove");
 }
 

@@ -121,9 +121,8 @@ Printed set_remote(Session& session, json body) {
 }
 
 Printed remove_remote(Session& session, json body) {
-  if (session.asks) {
-    TRY(confirm("The cluster forgets this remote's key. Its backups then need your key file. Remove it?"));
-  }
+  TRY(confirm_if_asking(session,
+                        "The cluster forgets this remote's key. Its backups then need your key file. Remove it?"));
   return show(session, session.client.remove(take_remote_path(body)),
               saying("deleted remote {}; the data in its bucket stays", "deleted"));
 }

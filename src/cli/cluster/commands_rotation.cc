@@ -8,7 +8,6 @@
 
 #include "base/printable.h"
 #include "cli/commands.h"
-#include "cli/input.h"
 #include "system/terminal.h"
 
 namespace cairn::cli {
@@ -59,11 +58,11 @@ const char* rotation_work_after(const std::string& phase) {
 }
 
 Printed rotate_cluster_keys(Session& session, const RotationArguments& given) {
-  if (session.asks) {
-    TRY(confirm(fmt::format(
-        "Logins, join tokens, and copies of the admin token and cluster key will stop working.{} Continue?",
-        given.keep_s3 ? "" : " So will the first access key and temporary credentials from identity providers.")));
-  }
+  TRY(confirm_if_asking(
+      session,
+      fmt::format(
+          "Logins, join tokens, and copies of the admin token and cluster key will stop working.{} Continue?",
+          given.keep_s3 ? "" : " So will the first access key and temporary credentials from identity providers.")));
   const json body = {
       {"without", given.without}, {"force", given.force}, {"revoke_s3", given.revoke_s3}, {"keep_s3", given.keep_s3}};
   const system::ProgressLine progress(!session.json);

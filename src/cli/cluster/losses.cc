@@ -5,7 +5,6 @@
 #include <cstdio>
 
 #include "base/printable.h"
-#include "cli/input.h"
 
 namespace cairn::cli {
 namespace {
@@ -78,8 +77,7 @@ std::string render_unverified(const json& plan, const Style& style) {
 }
 
 std::expected<void, Failure> confirm_giving_up(const Session& session) {
-  if (!session.asks) return {};
-  return confirm("If it can be brought back, do that instead. Remove it?");
+  return confirm_if_asking(session, "If it can be brought back, do that instead. Remove it?");
 }
 
 std::expected<void, Failure> warn_of_unverified(const Session& session, const json& plan) {

@@ -5,7 +5,6 @@
 
 #include "base/typed_text.h"
 #include "cli/files/file_systems.h"
-#include "cli/input.h"
 #include "cli/objects/object_settings.h"
 
 namespace cairn::cli {
@@ -31,10 +30,9 @@ std::string render_nlm_clients(const nlohmann::json& answer, const Style& style)
 }
 
 std::expected<std::string, Failure> release_nlm_client(const Session& session, const NlmOptions& options) {
-  if (session.asks) {
-    TRY(confirm(fmt::format("Free the locks of {} in file system {}? If it still runs, its programs are not told.",
-                            options.address, options.name)));
-  }
+  TRY(confirm_if_asking(
+      session, fmt::format("Free the locks of {} in file system {}? If it still runs, its programs are not told.",
+                           options.address, options.name)));
   return show(session,
               session.client.remove(options.path() + "?address=" + percent_encode(trim_blanks(options.address))),
               saying("freed the locks of {}", "released"));

@@ -60,13 +60,13 @@ void add_webhook_commands(CLI::App& app, Action& chosen) {
   add_text_option(*create, "--token-file", options->token_file, "holds a bearer token to send; - reads standard input")
       ->type_name("FILE");
 
-  noun.add_named(
-      "remove", "remove a webhook; events that it has not received are dropped", [noun](Session& s) -> Printed {
-        const std::string name = printable(noun.name());
-        if (s.asks)
-          TRY(confirm(fmt::format("Events that webhook {} has not received yet are dropped. Remove it?", name)));
-        return noun.remove(render_deleted("webhook"))(s);
-      });
+  noun.add_named("remove", "remove a webhook; events that it has not received are dropped",
+                 [noun](Session& s) -> Printed {
+                   const std::string name = printable(noun.name());
+                   TRY(confirm_if_asking(
+                       s, fmt::format("Events that webhook {} has not received yet are dropped. Remove it?", name)));
+                   return noun.remove(render_deleted("webhook"))(s);
+                 });
 }
 
 }  // namespace cairn::cli

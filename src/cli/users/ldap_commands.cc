@@ -114,7 +114,7 @@ Printed create_ldap(Session& session, LdapArguments& given) {
 }
 
 Printed remove_ldap(Session& session, const LdapArguments& given) {
-  if (session.asks) TRY(confirm("Lock this directory's users out for good? Adding it again creates new users."));
+  TRY(confirm_if_asking(session, "Lock this directory's users out for good? Adding it again creates new users."));
   return show(session, session.client.remove(given.noun.path()),
               saying("deleted directory {}; its users are locked out, and keep their buckets", "deleted"));
 }
