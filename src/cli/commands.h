@@ -162,9 +162,15 @@ std::string render_gateway_list(const nlohmann::json& answer, const Style& style
 // A script for bash that completes the commands and options of `app`.
 std::string bash_completion(const CLI::App& app);
 
-// When a bucket, a volume or a snapshot was made, in local time.
-inline std::string created_of(const nlohmann::json& object) {
-  return local_time(static_cast<int64_t>(number_of(object, "created_unix_ns")));
+// A member with Unix nanoseconds, in local time.
+inline std::string date_of(const nlohmann::json& object, const char* name) {
+  return local_time(static_cast<int64_t>(number_of(object, name)));
 }
+// The same, or `fallback` for 0 and null.
+inline std::string date_or(const nlohmann::json& object, const char* name, const char* fallback) {
+  return number_of(object, name) == 0 ? fallback : date_of(object, name);
+}
+// When a bucket, a volume or a snapshot was made.
+inline std::string created_of(const nlohmann::json& object) { return date_of(object, "created_unix_ns"); }
 
 }  // namespace cairn::cli

@@ -10,10 +10,6 @@
 namespace cairn::cli {
 namespace {
 
-std::string key_time(const json& key, const char* member, const char* missing) {
-  return number_of(key, member) == 0 ? missing : local_time(static_cast<int64_t>(number_of(key, member)));
-}
-
 std::string rights_of_key(const json& key) {
   if (is_set(key, "restricted")) {
     return "This key is restricted: it has only the access that is public or that a Swift ACL grants to it.\n";
@@ -27,7 +23,7 @@ std::string rights_of_key(const json& key) {
 }  // namespace
 
 std::string render_new_key(const json& answer, const Style& style) {
-  const std::string expires = key_time(answer, "expires_unix_ns", "");
+  const std::string expires = date_or(answer, "expires_unix_ns", "");
   return fmt::format(
       "user        {}\naccess key  {}\nsecret key  {}\n{}\n{}\n{}{}", text_of(answer, "user"),
       style(Tone::strong, text_of(answer, "access_key")), style(Tone::strong, text_of(answer, "secret_key")),
@@ -44,8 +40,8 @@ std::string render_keys(const json& answer, const Style& style) {
                    (text_of(key, "policy").empty() ? "" : " (with a policy)"),
                created_of(key),
                is_set(key, "expired") ? Table::Cell("expired", Tone::warning)
-                                      : Table::Cell(key_time(key, "expires_unix_ns", "never")),
-               key_time(key, "last_used_unix_ns", "-"),
+                                      : Table::Cell(date_or(key, "expires_unix_ns", "never")),
+               date_or(key, "last_used_unix_ns", "-"),
                text_of(key, "note")});
   }
   return table.render(style);

@@ -11,10 +11,7 @@
 namespace cairn::cli {
 
 // In local time; "-" for null.
-inline std::string time_field(const nlohmann::json& object, const char* member) {
-  const auto unix_ns = static_cast<int64_t>(number_of(object, member));
-  return unix_ns == 0 ? "-" : local_time(unix_ns);
-}
+inline std::string time_field(const nlohmann::json& object, const char* member) { return date_or(object, member, "-"); }
 
 inline std::string kind_field(const nlohmann::json& object) {
   const std::string kind = text_of(object, "kind");

@@ -64,8 +64,7 @@ std::string render_replication_status(const json& status, const Style& style) {
     const std::string allowed = text_of(status, "allowed_remote");
     out += labelled("remote", allowed.empty() ? "none" : "none; rules may name arn:aws:s3:::" + allowed);
   }
-  if (number_of(status, "pending") > 0)
-    out += labelled("oldest", local_time(static_cast<int64_t>(number_of(status, "oldest_pending_unix_ns"))));
+  if (number_of(status, "pending") > 0) out += labelled("oldest", date_of(status, "oldest_pending_unix_ns"));
   if (const std::string error = text_of(status, "last_error"); !error.empty())
     out += labelled("error", style(Tone::warning, error));
   for (const json& failure : list_of(status, "failures"))

@@ -12,8 +12,7 @@ namespace {
 std::string render_audit(const json& page, const Style& style) {
   Table table({{"TIME"}, {"NODE"}, {"EVENT"}});
   for (const json& entry : list_of(page, "entries")) {
-    table.add({local_time(static_cast<int64_t>(number_of(entry, "time_unix_ns"))), text_of(entry, "node_name"),
-               text_of(entry, "text")});
+    table.add({date_of(entry, "time_unix_ns"), text_of(entry, "node_name"), text_of(entry, "text")});
   }
   std::string out = list_of(page, "entries").empty() ? "no entries\n" : table.render(style);
   if (const std::string cursor = text_of(page, "next_cursor"); !cursor.empty())

@@ -35,13 +35,12 @@ std::string render_client_keys(const json& answer, const Style& style) {
     std::string resources = has_volumes ? "volume" : "fs";
     for (const std::string& name : texts_of(key, has_volumes ? "volumes" : "file_systems"))
       resources.append(" ").append(name);
-    const auto expires = static_cast<int64_t>(number_of(key, "expires_unix_ns"));
     const std::string state = text_of(key, "state");
     table.add({{text_of(key, "name"), Tone::strong},
                resources,
                std::string(is_set(key, "read_only") ? "read-only" : "read-write"),
                created_of(key),
-               expires == 0 ? std::string("never") : local_time(expires),
+               date_or(key, "expires_unix_ns", "never"),
                {state, state == "active" ? Tone::plain : Tone::warning}});
   }
   return table.render(style);

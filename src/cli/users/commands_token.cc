@@ -11,9 +11,8 @@ namespace cairn::cli {
 namespace {
 
 std::string expiry_of(const json& token) {
-  const uint64_t expires = number_of(token, "expires_unix_ns");
-  if (expires == 0) return "never";
-  return local_time(static_cast<int64_t>(expires)) + (is_set(token, "expired") ? " (expired)" : "");
+  if (number_of(token, "expires_unix_ns") == 0) return "never";
+  return date_of(token, "expires_unix_ns") + (is_set(token, "expired") ? " (expired)" : "");
 }
 
 std::string render_named_token(const json& token, const Style& style) {

@@ -18,9 +18,8 @@ std::string render_domain(const json& domain, const Style& style) {
          labelled("server", fmt::format("{}.{} (for Kerberos, DNS must have this name)", text_of(domain, "name"),
                                         text_of(domain, "domain"))) +
          labelled("ids", fmt::format("{}-{}", number_of(domain, "first_id"), number_of(domain, "last_id"))) +
-         labelled("joined", local_time(static_cast<int64_t>(number_of(domain, "joined_unix_ns")))) +
-         labelled("password",
-                  "set " + local_time(static_cast<int64_t>(number_of(domain, "password_changed_unix_ns")))) +
+         labelled("joined", date_of(domain, "joined_unix_ns")) +
+         labelled("password", "set " + date_of(domain, "password_changed_unix_ns")) +
          labelled("smb", text_of(samba, "state") + (problem.empty() ? "" : ": " + problem));
 }
 

@@ -27,7 +27,7 @@ std::string render_self(const json& user, const Style& style) {
   return labelled("user", style(Tone::strong, text_of(user, "user"))) + labelled("role", text_of(user, "role")) +
          labelled("groups", joined_texts(list_of(user, "groups"))) +
          labelled("policies", joined_texts(list_of(user, "policies"))) +
-         labelled("login ends", local_time(static_cast<int64_t>(number_of(user, "expires_unix_ns"))));
+         labelled("login ends", date_of(user, "expires_unix_ns"));
 }
 
 std::string render_own_keys(const json& answer, const Style& style) {
