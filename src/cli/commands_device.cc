@@ -120,8 +120,7 @@ std::string render_added(const json& answer, const Style& style) {
 }
 
 std::string render_removed(const json& answer, const Style& style) {
-  const auto blank = answer.find("blank");
-  std::string out = blank != answer.end() && *blank == true ? "removed; the device is blank now\n" : "removed\n";
+  std::string out = is_set(answer, "blank") ? "removed; the device is blank now\n" : "removed\n";
   if (is_set(answer, "erasing")) {
     out += style(
         Tone::warning,
@@ -228,16 +227,9 @@ std::string render_devices(const json& answer, const Style& style) {
     const std::string node = text_of(device, "node");
     const std::string path = (node.empty() ? "" : node + ":") + text_or(device, "path", "?");
     if (state == "unknown") {
-      table.add({{path, Tone::strong},
-                 {id, Tone::faint},
-                 {state, Tone::bad},
-                 {"-"},
-                 {"-"},
-                 {"-"},
-                 {"-"},
-                 {"-"},
-                 {"-"},
-                 {"-"}});
+      std::vector<Table::Cell> row = {{path, Tone::strong}, {id, Tone::faint}, {state, Tone::bad}};
+      row.resize(table.column_count(), Table::Cell("-"));
+      table.add(std::move(row));
       notes += style(Tone::bad, fmt::format("device {}: {}", id, text_of(device, "health"))) + "\n";
       continue;
     }

@@ -12,13 +12,12 @@ std::string render_gateway_list(const json& answer, const Style& style) {
   for (const auto& gateway : list_of(answer, "gateways")) {
     const std::string state = text_of(gateway, "state");
     const std::string node = text_of(gateway, "node");
-    const auto or_dash = [](std::string text) { return text.empty() ? std::string("-") : text; };
     table.add({{std::to_string(number_of(gateway, "number")), Tone::strong},
                {state, state == "serving" ? Tone::good : Tone::warning},
-               or_dash(text_of(gateway, "nvmf")),
-               or_dash(text_of(gateway, "iscsi")),
+               text_or(gateway, "nvmf", "-"),
+               text_or(gateway, "iscsi", "-"),
                fmt::format("{} of 16 path groups", list_of(gateway, "path_groups").size()),
-               node.empty() ? "-" : node + (gateway.value("manager", json()) == true ? " (manager)" : "")});
+               node.empty() ? "-" : node + (is_set(gateway, "manager") ? " (manager)" : "")});
   }
   return table.render(style);
 }

@@ -135,9 +135,7 @@ std::string render_orphans(const json& answer, const Style& style) {
                        number_of(others, "orphans"));
   }
   if (all_orphans(answer) > 0) {
-    out += answer.contains("deleted") && answer["deleted"] == true
-               ? "deleted the orphans\n"
-               : "to free their space: cairn check orphans --delete\n";
+    out += is_set(answer, "deleted") ? "deleted the orphans\n" : "to free their space: cairn check orphans --delete\n";
   }
   return out;
 }
@@ -165,7 +163,7 @@ std::string render_lost_files(const json& files, const Style& style) {
 }
 
 std::string render_accepted_clock(const json& answer, const Style& /*style*/) {
-  const bool accepted = answer.contains("accepted") && answer["accepted"] == true;
+  const bool accepted = is_set(answer, "accepted");
   return accepted ? "accepted the node's clock; expiry resumes\n" : "expiry is not suspended; nothing was changed\n";
 }
 

@@ -43,10 +43,7 @@ std::string pages_of(const json& chunk) {
   return text;
 }
 
-bool is_under_way(const json& answer) {
-  const auto asked = answer.find("asked");
-  return asked != answer.end() && asked->is_boolean() && asked->get<bool>();
-}
+bool is_under_way(const json& answer) { return is_set(answer, "asked"); }
 
 std::string state_of_scrub(const json& answer) {
   if (is_set(answer, "finished"))

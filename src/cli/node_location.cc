@@ -31,19 +31,20 @@ std::string first_line(std::string text) {
   return text;
 }
 
-std::string endpoint_of_data_directory(const std::string& directory) {
+// A text in the node's endpoints.json, or "".
+std::string published_text(const std::string& directory, const char* pointer) {
   const auto document = nlohmann::json::parse(read_file(directory + "/endpoints.json"), nullptr, false);
-  const auto endpoints = document.is_object() ? document.find("endpoints") : document.end();
-  if (endpoints == document.end() || !endpoints->is_object()) return "";
-  const auto admin = endpoints->find("admin");
-  return admin != endpoints->end() && admin->is_string() ? admin->get<std::string>() : "";
+  const nlohmann::json::json_pointer at(pointer);
+  return document.contains(at) && document[at].is_string() ? document[at].get<std::string>() : "";
+}
+
+std::string endpoint_of_data_directory(const std::string& directory) {
+  return published_text(directory, "/endpoints/admin");
 }
 
 // Empty: the node doesn't use TLS.
 std::string certificate_of_data_directory(const std::string& directory) {
-  const auto document = nlohmann::json::parse(read_file(directory + "/endpoints.json"), nullptr, false);
-  const auto path = document.is_object() ? document.find("tls_certificate") : document.end();
-  return path != document.end() && path->is_string() ? path->get<std::string>() : "";
+  return published_text(directory, "/tls_certificate");
 }
 
 Failure why_no_node(const std::string& directory) {

@@ -4,8 +4,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <ctime>
+#include <utility>
 
 #include "base/assert.h"
 #include "system/terminal.h"
@@ -13,23 +15,8 @@
 namespace cairn::cli {
 namespace {
 
-std::string_view escape_of(Tone tone) {
-  switch (tone) {
-    case Tone::plain:
-      return "";
-    case Tone::strong:
-      return "\033[1m";
-    case Tone::faint:
-      return "\033[2m";
-    case Tone::good:
-      return "\033[32m";
-    case Tone::warning:
-      return "\033[33m";
-    case Tone::bad:
-      return "\033[31m";
-  }
-  return "";
-}
+// By Tone.
+constexpr std::array<std::string_view, 6> kToneEscapes = {"", "\033[1m", "\033[2m", "\033[32m", "\033[33m", "\033[31m"};
 
 std::string environment(const char* name) {
   const char* value = std::getenv(name);
@@ -43,7 +30,7 @@ Style Style::for_standard_output() {
 }
 
 std::string Style::operator()(Tone tone, std::string_view text) const {
-  const auto escape = escape_of(tone);
+  const auto escape = kToneEscapes.at(std::to_underlying(tone));
   if (!colours_ || escape.empty()) return std::string(text);
   return fmt::format("{}{}\033[0m", escape, text);
 }

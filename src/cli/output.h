@@ -41,6 +41,7 @@ class Table {
   };
 
   explicit Table(std::vector<Column> columns) : columns_(std::move(columns)) {}
+  size_t column_count() const { return columns_.size(); }
   void add(std::vector<Cell> row);
   std::string render(const Style& style) const;
 

@@ -30,8 +30,7 @@ struct NodeArguments {
 std::string release_of(const json& node) {
   const uint64_t format = number_of(node, "format");
   if (format == 0) return "-";
-  const std::string version = text_of(node, "version");
-  return fmt::format("{} (format {})", version.empty() ? "older" : version, format);
+  return fmt::format("{} (format {})", text_or(node, "version", "older"), format);
 }
 
 // Why replicas can't leave the node now, or "".

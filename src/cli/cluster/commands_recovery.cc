@@ -45,16 +45,15 @@ std::string render_recovered(const json& /*answer*/, const Style& /*style*/) {
 }
 
 std::expected<std::string, Failure> recover_cluster(Session& session, json body) {
-  const auto plan = session.client.post("/v1/cluster/recover", body);
-  if (!plan) return plan.error();
-  if (!is_set(*plan, "needed")) {
-    if (number_of(*plan, "electing_groups") + number_of(*plan, "diverged_groups") > 0) session.exit = Exit::error;
+  TRY(const json plan, session.client.post("/v1/cluster/recover", body));
+  if (!is_set(plan, "needed")) {
+    if (number_of(plan, "electing_groups") + number_of(plan, "diverged_groups") > 0) session.exit = Exit::error;
     return show(session, plan, &render_recovery_plan);
   }
-  const auto declined = confirm_plan(session, *plan, render_recovery_plan(*plan, session.style),
+  const auto declined = confirm_plan(session, plan, render_recovery_plan(plan, session.style),
                                      "If the missing nodes or devices can be brought back, do that instead. Recover?");
   if (declined) return *declined;
-  body["confirm"] = text_of(*plan, "plan");
+  body["confirm"] = text_of(plan, "plan");
   return show(session, session.client.post("/v1/cluster/recover", body), &render_recovered);
 }
 

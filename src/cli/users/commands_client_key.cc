@@ -66,9 +66,8 @@ Printed create_client_key(const Session& session, const std::string& name, const
                {"read_only", options.read_only}};
   TRY(add_validity(body, options.valid));
   const auto file_failure = [&](std::string_view cure) {
-    return std::unexpected(
-        Failure{Exit::error, "io_error",
-                fmt::format("can't write {}: {}; {}", printable(*options.output), std::strerror(errno), cure)});
+    return Failure{Exit::error, "io_error",
+                   fmt::format("can't write {}: {}; {}", printable(*options.output), std::strerror(errno), cure)};
   };
   // Before the request, since the key can't be shown again.
   const Fd file(options.output ? ::open(options.output->c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1);

@@ -101,8 +101,7 @@ Printed sync_ldap(Session& session, LdapArguments& given) {
 // It waits for the first sync, so that the next command finds the groups.
 Printed create_ldap(Session& session, LdapArguments& given) {
   given.body["name"] = given.noun.name();
-  const AdminClient::Answer created = post_ldap(session, "/v1/ldap", given);
-  if (!created) return std::unexpected(created.error());
+  TRY(const json created, post_ldap(session, "/v1/ldap", given));
   AdminClient::Answer summary = send_ldap(session, given.noun.path() + "/sync", json::object());
   if (!summary) {
     summary.error().message.insert(0, "the directory has been added, but its first sync has failed: ");
