@@ -17,10 +17,14 @@
 #include "tools/bench/nvme_report.h"
 #include "tools/bench/replication_command.h"
 #include "tools/bench/vhost/vhost_command.h"
+#include "tools/srpc/options.h"
 #include "version/build_version.h"
 
 namespace cairn::bench {
 namespace {
+
+using srpc::tools::add_list_option;
+using srpc::tools::add_number_option;
 
 constexpr const char* kFooter = R"text(
 Examples:
@@ -170,25 +174,17 @@ int run_nvme(const Words& words) {
 }
 
 void add_load_options(CLI::App& command, Words& words) {
-  command.add_option("--op", words.operations, "read, write, or both (read)")
-      ->type_name("NAME,...")
-      ->delimiter(',')
+  add_list_option(command, "--op", words.operations, "NAME,...", "read, write, or both (read)")
       ->check(CLI::IsMember({"read", "write"}));
   command.add_option("--size", words.size, "size of each command (4KiB)")->type_name("SIZE");
-  command.add_option("--depth", words.depths, "commands in flight; may be a list (1,32)")
-      ->type_name("N,...")
-      ->delimiter(',')
+  add_list_option(command, "--depth", words.depths, "N,...", "commands in flight; may be a list (1,32)")
       ->check(CLI::Range(1, 1024));
-  command.add_option("--queues", words.queues, "number of I/O queues to spread the commands over (1)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 64));
+  add_number_option(command, "--queues", words.queues, 1, 64, "number of I/O queues to spread the commands over (1)");
   command.add_flag("--sequential", words.sequential, "use sequential instead of random offsets");
   command.add_flag(
       "--sleep", words.sleeps,
       "sleep instead of polling while waiting for completions, for a target that shares this machine's cores");
-  command.add_option("--seconds", words.seconds, "how long to measure each combination (3)")
-      ->type_name("N")
-      ->check(CLI::Range(0.05, 3600.0));
+  add_number_option(command, "--seconds", words.seconds, 0.05, 3600.0, "how long to measure each combination (3)");
   command.add_option("--span", words.span, "use only this many bytes at the start of the volume (all of it)")
       ->type_name("SIZE");
   command.add_option("--seed", words.seed, "seed of the offsets; a run that repeats another may hit the cache (1)")
@@ -230,21 +226,14 @@ const CLI::App* add_replication(CLI::App& app, ReplicationOptions& options) {
   const auto repeatable = [&](const char* name, std::vector<std::string>& into, const char* type, const char* help) {
     return command->add_option(name, into, help)->type_name(type)->expected(1)->take_all();
   };
-  command->add_option("--op", options.operations, "write, read, or both (write)")
-      ->type_name("NAME,...")
-      ->delimiter(',')
+  add_list_option(*command, "--op", options.operations, "NAME,...", "write, read, or both (write)")
       ->check(CLI::IsMember({"read", "write"}));
   command->add_option("--size", options.size, "size of each command (4KiB)")->type_name("SIZE");
-  command->add_option("--depth", options.depths, "commands in flight (1,2,4,8,16,32,64)")
-      ->type_name("N,...")
-      ->delimiter(',')
+  add_list_option(*command, "--depth", options.depths, "N,...", "commands in flight (1,2,4,8,16,32,64)")
       ->check(CLI::Range(1, 1024));
-  command->add_option("--queues", options.queues, "number of I/O queues to spread the commands over (1)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 64));
-  command->add_option("--seconds", options.seconds, "how long to measure each point (2)")
-      ->type_name("N")
-      ->check(CLI::Range(0.05, 3600.0));
+  add_number_option(*command, "--queues", options.queues, 1, 64,
+                    "number of I/O queues to spread the commands over (1)");
+  add_number_option(*command, "--seconds", options.seconds, 0.05, 3600.0, "how long to measure each point (2)");
   command->add_option("--span", options.span, "how much of the volume is used (512MiB)")->type_name("SIZE");
   command->add_option("--svg", options.svg, "output file for the plot (replication.svg)")->type_name("FILE");
   command->add_flag("--json", options.json, "print JSON instead of a table");
@@ -283,21 +272,15 @@ const CLI::App* add_nfs(CLI::App& app, NfsOptions& options) {
   command->add_option("--mount-port", options.mount_port, "the port of MOUNT (found with the NFS port, else the same)")
       ->type_name("PORT")
       ->check(CLI::Range(1, 65535));
-  command
-      ->add_option("--op", options.operations,
-                   "any of read, write, create, lookup, stat, readdir, readdirplus, unlink (read)")
-      ->type_name("NAME,...")
-      ->delimiter(',');
+  add_list_option(*command, "--op", options.operations, "NAME,...",
+                  "any of read, write, create, lookup, stat, readdir, readdirplus, unlink (read)");
   command->add_option("--size", options.size, "size of each read or write (4KiB)")->type_name("SIZE");
-  command->add_option("--depth", options.depths, "operations in flight; may be a list (1,32)")
-      ->type_name("N,...")
-      ->delimiter(',')
+  add_list_option(*command, "--depth", options.depths, "N,...", "operations in flight; may be a list (1,32)")
       ->check(CLI::Range(uint32_t{1}, kMaxNfsDepth));
   command->add_flag("--sequential", options.sequential, "take offsets and files in order instead of at random");
   command->add_flag("--sleep", options.sleeps, "sleep instead of polling while waiting for responses");
-  command->add_option("--seconds", options.seconds, "how long to measure each combination but create and unlink (3)")
-      ->type_name("N")
-      ->check(CLI::Range(0.05, 3600.0));
+  add_number_option(*command, "--seconds", options.seconds, 0.05, 3600.0,
+                    "how long to measure each combination but create and unlink (3)");
   command->add_option("--span", options.span, "size of the file that is read and written (256MiB)")->type_name("SIZE");
   command->add_option("--files", options.files, "how many files to create, unlink, look up or list (10000)")
       ->type_name("N");

@@ -13,6 +13,7 @@
 #include "base/units.h"
 #include "base/usage_error.h"
 #include "base/version.h"
+#include "tools/srpc/options.h"
 #include "tools/srpc/perf_commands.h"
 #include "tools/srpc/target.h"
 
@@ -54,27 +55,18 @@ struct Words {
 };
 
 void add_load_options(CLI::App& command, Words& words) {
-  command
-      .add_option(
-          "--transport", words.ways,
-          "near or auto (shared memory on one machine, else RDMA if it works, else TCP), tcp, shm, rdma; may be a list")
-      ->type_name("NAME,...")
-      ->delimiter(',');
-  command.add_option("--size", words.sizes, "payload of a call, at most 16MiB; may be a list")
-      ->type_name("SIZE,...")
-      ->delimiter(',');
-  command.add_option("--depth", words.depths, "calls in flight per thread; may be a list")
-      ->type_name("N,...")
-      ->delimiter(',')
+  add_list_option(
+      command, "--transport", words.ways, "NAME,...",
+      "near or auto (shared memory on one machine, else RDMA if it works, else TCP), tcp, shm, rdma; may be a list");
+  add_list_option(command, "--size", words.sizes, "SIZE,...", "payload of a call, at most 16MiB; may be a list");
+  add_list_option(command, "--depth", words.depths, "N,...", "calls in flight per thread; may be a list")
       ->check(CLI::Range(1, 65536));
   command
       .add_option("--op", words.operation,
                   "write: send payload to the server; read: receive it; echo: both; replicated: a write that completes "
                   "when a quorum of the server and its --replicas has it (write)")
       ->type_name("NAME");
-  command.add_option("--threads", words.threads, "threads, each with its own reactor and channel (1)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 256));
+  add_number_option(command, "--threads", words.threads, 1, 256, "threads, each with its own reactor and channel (1)");
   command
       .add_option("--seconds", words.seconds,
                   fmt::format("how long to measure each combination, after 0.2 s of warm-up ({})", words.seconds))
@@ -171,9 +163,7 @@ CLI::App* add_server(CLI::App& app, ServerWords& words) {
                    "listen address (127.0.0.1:7410); port 0: any free port. Without --key-file, anyone who reaches it "
                    "can use it")
       ->type_name("HOST[:PORT]");
-  command->add_option("--poll-groups", words.poll_groups, "number of reactors, one thread each (1)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 256));
+  add_number_option(*command, "--poll-groups", words.poll_groups, 1, 256, "number of reactors, one thread each (1)");
   command
       ->add_option("--mode", words.mode,
                    "how the reactors wait: performance polls, economy sleeps, automatic switches by load (automatic)")
@@ -187,16 +177,10 @@ CLI::App* add_server(CLI::App& app, ServerWords& words) {
   command->add_option("--rdma", words.rdma, "auto: use RDMA if it works; on: also log why it doesn't; off (auto)")
       ->type_name("WHEN");
   command->add_flag("--tls", words.tls, "require TLS on TCP connections; needs --key-file");
-  command
-      ->add_option("--replicas", words.replicas,
-                   "other srpc-perf servers to forward replicated writes to, over the client's transport")
-      ->type_name("HOST[:PORT],...")
-      ->delimiter(',');
-  command
-      ->add_option("--rdma-shared-slots", words.rdma_shared_slots,
-                   "receive buffers shared by all RDMA clients of a poll group (0: each has 32 of its own)")
-      ->type_name("N")
-      ->check(CLI::Range(0, 32768));
+  add_list_option(*command, "--replicas", words.replicas, "HOST[:PORT],...",
+                  "other srpc-perf servers to forward replicated writes to, over the client's transport");
+  add_number_option(*command, "--rdma-shared-slots", words.rdma_shared_slots, 0, 32768,
+                    "receive buffers shared by all RDMA clients of a poll group (0: each has 32 of its own)");
   command->add_flag("--rdma-cm", words.rdma_cm, "connect through librdmacm on RoCE too, as on iWARP");
   command->add_flag("--print-address", words.print_address, "print only the listen address, for scripts");
   return command;
@@ -271,9 +255,8 @@ int run(int argc, char** argv) {
                    "output directory for sweep.json and the plots of latency, rate and throughput (srpc-sweep)")
       ->type_name("DIR");
   sweep->add_option("--bulk-size", bulk_size, "payload size for the throughput plot (1MiB)")->type_name("SIZE");
-  sweep->add_option("--poll-groups", sweep_plan.poll_groups, "poll groups of the locally started server (1)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 256));
+  add_number_option(*sweep, "--poll-groups", sweep_plan.poll_groups, 1, 256,
+                    "poll groups of the locally started server (1)");
   add_load_options(*sweep, sweep_words);
   add_mode_option(*sweep, sweep_words);
   sweep->footer("The defaults are --transport shm,tcp --size 4KiB --depth 1,2,4,8,16,32,64.");
@@ -282,20 +265,16 @@ int run(int argc, char** argv) {
   LoadPlan load_plan{.folder = "srpc-load"};
   std::vector<std::string> modes = {"performance", "economy", "automatic"};
   auto* load = app.add_subcommand("load", "measure at fixed rates in each mode, and plot latency and CPU time");
-  load->add_option("--rates", load_plan.rates,
-                   "offered calls per second, open loop (10, 30, 100, ... up to near the maximum)")
-      ->type_name("N,...")
-      ->delimiter(',')
+  add_list_option(*load, "--rates", load_plan.rates, "N,...",
+                  "offered calls per second, open loop (10, 30, 100, ... up to near the maximum)")
       ->check(CLI::Range(1.0, 1e9));
-  load->add_option("--modes", modes, "reactor modes to measure, set on both sides (performance,economy,automatic)")
-      ->type_name("NAME,...")
-      ->delimiter(',');
+  add_list_option(*load, "--modes", modes, "NAME,...",
+                  "reactor modes to measure, set on both sides (performance,economy,automatic)");
   load->add_option("--out", load_plan.folder,
                    "output directory for load.json, load-latency.svg and load-cpu.svg (srpc-load)")
       ->type_name("DIR");
-  load->add_option("--poll-groups", load_plan.poll_groups, "poll groups of the locally started server (1)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 256));
+  add_number_option(*load, "--poll-groups", load_plan.poll_groups, 1, 256,
+                    "poll groups of the locally started server (1)");
   add_load_options(*load, load_words);
   load->footer("The defaults are --size 64 --op echo --depth 256. Each of these options takes only one value.");
 

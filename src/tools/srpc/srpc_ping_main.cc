@@ -20,6 +20,7 @@
 #include "srpc/reactor_host.h"
 #include "tools/srpc/exit_code.h"
 #include "tools/srpc/latency_histogram.h"
+#include "tools/srpc/options.h"
 #include "tools/srpc/reach.h"
 #include "tools/srpc/target.h"
 
@@ -189,18 +190,14 @@ int run(int argc, char** argv) {
   std::string key_file;
   std::optional<uint16_t> poll_group;
   app.add_option("server", plan.server, "the server's address (127.0.0.1:7400)")->type_name("HOST[:PORT]");
-  app.add_option("-c,--count", plan.count, "number of pings (100)")
-      ->type_name("N")
-      ->check(CLI::Range(1, 1'000'000'000));
+  add_number_option(app, "-c,--count", plan.count, 1, 1'000'000'000, "number of pings (100)");
   app.add_option("--interval", interval, "pause between pings (0)")->type_name("TIME");
   app.add_option("--timeout", timeout, "how long to wait for the connection, and for each response (3s)")
       ->type_name("TIME");
   app.add_option("--transport", way,
                  "near or auto (shared memory on one machine, else RDMA if it works, else TCP), tcp, shm, rdma (near)")
       ->type_name("NAME");
-  app.add_option("--poll-group", poll_group, "poll group to connect to (any)")
-      ->type_name("N")
-      ->check(CLI::Range(0, 65534));
+  add_number_option(app, "--poll-group", poll_group, 0, 65534, "poll group to connect to (any)");
   app.add_option("--key-file", key_file, "file with the cluster keys: lines of 64 hexadecimal digits")
       ->type_name("FILE");
   app.add_flag("--tls", plan.tls, "encrypt TCP; needs --key-file");
