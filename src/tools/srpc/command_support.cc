@@ -11,10 +11,6 @@
 
 namespace cairn::srpc::tools {
 
-Failure failure_of(const Error& error, Exit exit) {
-  return {exit, std::string(errc_name(error.code())), error.message()};
-}
-
 Result<Address> resolve_address(const std::string& text) {
   TRY(auto host, ReactorHost::create({.mode = Mode::economy, .memory = size_t{2} << 20}));
   return find_server(*host, text, kPerfPort);

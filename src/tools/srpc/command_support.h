@@ -16,7 +16,6 @@ namespace cairn::srpc::tools {
 
 inline constexpr const char* kPerfProgram = "srpc-perf";
 
-Failure failure_of(const Error& error, Exit exit = Exit::failed);
 // A server as the command line names it, on a reactor of its own.
 Result<Address> resolve_address(const std::string& text);
 // Every combination, in the order of ways, sizes, depths; `each` sees it at once.

@@ -3,6 +3,8 @@
 
 #include <string>
 
+#include "base/status.h"
+
 namespace cairn::srpc::tools {
 
 enum class Exit : int {
@@ -19,6 +21,11 @@ struct Failure {
   std::string code;
   std::string message;
 };
+
+inline Failure failure_of(const Error& error, Exit exit = Exit::failed) {
+  return {exit, std::string(errc_name(error.code())), error.message()};
+}
+inline Failure cannot_write(const std::string& what) { return {Exit::failed, "io_error", "can't write " + what}; }
 
 // On standard error, as JSON when `json`. Gives the exit code.
 int report(const char* program, const Failure& failure, bool json);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <future>
@@ -40,10 +41,6 @@ std::optional<Failure> check_memory(const Workload& workload) {
       Exit::failed, std::string(errc_name(Errc::too_large)),
       fmt::format("the responses need {} of memory, but only {} are free: reduce --size, --depth or --threads",
                   format_size(wanted), format_size(there))};
-}
-
-Failure local_failure(const Error& error) {
-  return {Exit::failed, std::string(errc_name(error.code())), error.message()};
 }
 
 Failure call_failure(const Error& error, const std::string& where) {
@@ -87,7 +84,6 @@ class LoadThread {
   Task<void> call_again_and_again(Time from, Time to);
   Task<void> call_at_a_rate(Time from, Time to);
   Task<void> call_once(Time due, Time from, Time to);
-  Result<mem::BufChain> take_memory();
 
   std::unique_ptr<ReactorHost> host_;
   Address to_;
@@ -111,7 +107,7 @@ Task<std::optional<Failure>> LoadThread::connect() {
     co_return failure;
   if (sends_payload(workload_.operation) && workload_.size > 0) {
     auto payload = co_await host_->pool().alloc_chain(workload_.size);
-    if (!payload) co_return local_failure(payload.error());
+    if (!payload) co_return failure_of(payload.error());
     payload_ = *std::move(payload);
   }
   co_return std::nullopt;
@@ -135,7 +131,7 @@ Task<void> LoadThread::call_again_and_again(Time from, Time to) {
   if (request.reply_bytes != 0 && !channel_->by_reference()) {
     auto memory = co_await host_->pool().alloc_chain(request.reply_bytes);
     if (!memory) {
-      failure_ = local_failure(memory.error());
+      failure_ = failure_of(memory.error());
       co_return;
     }
     answer = *std::move(memory);
@@ -179,7 +175,7 @@ Task<void> LoadThread::call_once(Time due, Time from, Time to) {
   if (request.reply_bytes != 0 && !channel_->by_reference()) {
     auto memory = co_await host_->pool().alloc_chain(request.reply_bytes);
     if (!memory) {
-      failure_ = local_failure(memory.error());
+      failure_ = failure_of(memory.error());
       co_return;
     }
     answer = *std::move(memory);
@@ -262,7 +258,7 @@ class Load {
   std::expected<Measured, Failure> run() {
     if (auto failure = check_memory(workload_)) return std::unexpected(*std::move(failure));
     auto host = ReactorHost::create({.mode = Mode::economy, .memory = 4 * kMiB, .rdma = rdma_for(workload_.way)});
-    if (!host) return std::unexpected(local_failure(host.error()));
+    if (!host) return std::unexpected(failure_of(host.error()));
     Observer observer(*std::move(host), to_, workload_);
     if (auto failure = observer.host().run(&Observer::connect, &observer)) return std::unexpected(*std::move(failure));
     // Also finds out whether this is the right server before anything is loaded.
@@ -336,7 +332,7 @@ class Load {
       // What there is to say about RDMA the observer's host has said.
       auto host = ReactorHost::create(
           {.index = i + 1, .mode = workload_.mode, .memory = memory_for(workload_), .rdma = rdma_for(workload_.way)});
-      if (!host) return local_failure(host.error());
+      if (!host) return failure_of(host.error());
       (*host)->start(fmt::format("perf-{}", i));
       const auto group = static_cast<uint16_t>(i % std::max<uint32_t>(1, poll_groups));
       threads_.push_back(std::make_unique<LoadThread>(*std::move(host), to_, workload_, i, group));
@@ -366,17 +362,8 @@ double Measured::bytes_per_second() const {
 }
 
 std::string_view operation_name(Operation operation) {
-  switch (operation) {
-    case Operation::write:
-      return "write";
-    case Operation::read:
-      return "read";
-    case Operation::echo:
-      return "echo";
-    case Operation::replicated:
-      return "replicated";
-  }
-  return "?";
+  constexpr std::array kNames = {"write", "read", "echo", "replicated"};
+  return kNames.at(std::to_underlying(operation));
 }
 
 std::expected<Measured, Failure> measure(const Address& server, const Workload& workload) {

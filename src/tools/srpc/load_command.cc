@@ -36,7 +36,7 @@ std::vector<double> ladder_up_to(double most) {
 
 class LoadCommand {
  public:
-  explicit LoadCommand(const LoadPlan& plan) : plan_(plan), json_(plan.client.json) {}
+  explicit LoadCommand(const LoadPlan& plan) : plan_(plan), json_(plan.client.json), rates_(plan.rates) {}
 
   std::optional<Failure> run() {
     std::error_code failed;
@@ -54,9 +54,6 @@ class LoadCommand {
 
  private:
   std::filesystem::path path(const char* name) const { return std::filesystem::path(plan_.folder) / name; }
-  Failure cannot_write(const std::string& what) const {
-    return {Exit::failed, "io_error", fmt::format("can't write {}", what)};
-  }
 
   std::optional<Failure> measure_mode(Mode mode) {
     auto child = ChildServer::start({.mode = mode,
@@ -74,13 +71,10 @@ class LoadCommand {
     workload.keys = keys_of(plan_.client.keys);
     if (rates_.empty()) {
       // Once, so that all modes are asked for the same.
-      rates_ = plan_.rates;
       workload.depth = kFullDepth;
-      if (rates_.empty()) {
-        auto full = measure(*server, workload);
-        if (!full) return std::move(full).error();
-        rates_ = ladder_up_to(full->calls_per_second());
-      }
+      auto full = measure(*server, workload);
+      if (!full) return std::move(full).error();
+      rates_ = ladder_up_to(full->calls_per_second());
     }
     workload.depth = plan_.client.depths.front();
     for (const double rate : rates_) {

@@ -62,18 +62,15 @@ Failure explain(const Error& error, const Attempt& attempt) {
   if (error.code() == Errc::timed_out)
     what = fmt::format("no response from {} within {}", attempt.where, format_duration(attempt.timeout));
   const std::string code(errc_name(error.code()));
-  if (error.code() == Errc::unauthenticated) {
-    return {Exit::failed, code, fmt::format("{}: {}", what, attempt.with_key ? kWrongKeyAdvice : kNoKeyAdvice)};
-  }
-  if (error.reason() == Reason::tls_failed) {
-    return {Exit::failed, code, fmt::format("{}: {}", what, kTlsAdvice)};
-  }
-  if (!attempt.reached && attempt.way == Way::shm)
-    return {Exit::unreachable, code, fmt::format("{}: {}", what, kShmAdvice)};
+  const auto advise = [&](Exit exit, std::string_view advice) {
+    return Failure{exit, code, fmt::format("{}: {}", what, advice)};
+  };
+  if (error.code() == Errc::unauthenticated)
+    return advise(Exit::failed, attempt.with_key ? kWrongKeyAdvice : kNoKeyAdvice);
+  if (error.reason() == Reason::tls_failed) return advise(Exit::failed, kTlsAdvice);
+  if (!attempt.reached && attempt.way == Way::shm) return advise(Exit::unreachable, kShmAdvice);
   for (const Advice& advice : kAdvice) {
-    if (advice.reached == attempt.reached && advice.code == error.code()) {
-      return {advice.exit, code, fmt::format("{}: {}", what, advice.text)};
-    }
+    if (advice.reached == attempt.reached && advice.code == error.code()) return advise(advice.exit, advice.text);
   }
   return {attempt.reached ? Exit::failed : Exit::unreachable, code, what};
 }

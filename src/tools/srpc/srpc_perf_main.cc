@@ -186,24 +186,19 @@ CLI::App* add_server(CLI::App& app, ServerWords& words) {
   return command;
 }
 
-int serve(const ServerWords& words) {
+Result<ServerPlan> plan_of(const ServerWords& words) {
   ServerPlan plan{.listen = words.listen, .poll_groups = words.poll_groups};
-  const auto mode = parse_mode(words.mode);
-  if (!mode) return wrong_usage(mode.error());
-  const auto memory = parse_size(words.memory);
-  if (!memory) return wrong_usage(memory.error());
+  TRY(plan.mode, parse_mode(words.mode));
+  TRY(const uint64_t memory, parse_size(words.memory));
   constexpr uint64_t kStep = uint64_t{2} << 20;
-  if (*memory < 4 * kStep) return wrong_usage(Error(Errc::invalid_argument, "--memory: must be at least 8MiB"));
-  plan.mode = *mode;
-  plan.memory = *memory / kStep * kStep;
-  auto keys = read_key_ring(words.key_file);
-  if (!keys) return wrong_usage(keys.error());
-  plan.keys = *std::move(keys);
-  if (auto tls = tls_keys_of(words.tls, plan.keys); !tls) return wrong_usage(tls.error());
+  if (memory < 4 * kStep) return Error(Errc::invalid_argument, "--memory: must be at least 8MiB");
+  plan.memory = memory / kStep * kStep;
+  TRY(plan.keys, read_key_ring(words.key_file));
+  TRY(tls_keys_of(words.tls, plan.keys));
   plan.tls = words.tls;
   plan.shared_memory = !words.tcp_only;
   if (words.rdma != "auto" && words.rdma != "on" && words.rdma != "off") {
-    return wrong_usage(Error(Errc::invalid_argument, "--rdma: must be auto, on or off"));
+    return Error(Errc::invalid_argument, "--rdma: must be auto, on or off");
   }
   plan.rdma = words.rdma != "off" && !words.tcp_only;
   plan.rdma_expected = words.rdma == "on";
@@ -211,7 +206,7 @@ int serve(const ServerWords& words) {
   plan.rdma_managed = words.rdma_cm;
   plan.replicas = words.replicas;
   plan.print_address = words.print_address;
-  return run_server(plan);
+  return plan;
 }
 
 int load_at_rates(LoadPlan plan, const ClientPlan& client, const std::vector<std::string>& modes) {
@@ -284,7 +279,10 @@ int run(int argc, char** argv) {
     return app.exit(error) == 0 ? 0 : static_cast<int>(Exit::usage);
   }
   log::setup(log::Level::warn, log::Format::text);
-  if (*server) return serve(server_words);
+  if (*server) {
+    const auto plan = plan_of(server_words);
+    return plan ? run_server(*plan) : wrong_usage(plan.error());
+  }
   const auto plan = plan_of(*client ? client_words : *load ? load_words : sweep_words);
   if (!plan) return wrong_usage(plan.error());
   if (*client) return run_client(*plan);

@@ -161,7 +161,7 @@ void print_json(const std::string& address, const Found& found) {
 
 int run_plan(const Plan& plan) {
   const auto fail = [&plan](const Error& error, Exit exit) {
-    return report(kProgram, {exit, std::string(errc_name(error.code())), error.message()}, plan.json);
+    return report(kProgram, failure_of(error, exit), plan.json);
   };
   auto host = ReactorHost::create({.memory = size_t{4} << 20, .rdma = rdma_for(plan.way, plan.rdma_cm)});
   if (!host) return fail(host.error(), Exit::failed);
@@ -208,20 +208,16 @@ int run(int argc, char** argv) {
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : static_cast<int>(Exit::usage);
   }
-  const auto parsed_way = parse_way(way);
-  if (!parsed_way) return wrong_usage(parsed_way.error());
-  const auto parsed_interval = parse_duration(interval);
-  if (!parsed_interval) return wrong_usage(parsed_interval.error());
-  const auto parsed_timeout = parse_duration(timeout);
-  if (!parsed_timeout) return wrong_usage(parsed_timeout.error());
-  if (parsed_timeout->ns <= 0) return wrong_usage(Error(Errc::invalid_argument, "--timeout: must be greater than 0"));
-  auto keys = read_key_ring(key_file);
-  if (!keys) return wrong_usage(keys.error());
-  plan.keys = *std::move(keys);
-  if (auto tls = tls_keys_of(plan.tls, plan.keys); !tls) return wrong_usage(tls.error());
-  plan.way = *parsed_way;
-  plan.interval = *parsed_interval;
-  plan.timeout = *parsed_timeout;
+  const auto complete_plan = [&]() -> Result<void> {
+    TRY(plan.way, parse_way(way));
+    TRY(plan.interval, parse_duration(interval));
+    TRY(plan.timeout, parse_duration(timeout));
+    if (plan.timeout.ns <= 0) return Error(Errc::invalid_argument, "--timeout: must be greater than 0");
+    TRY(plan.keys, read_key_ring(key_file));
+    TRY(tls_keys_of(plan.tls, plan.keys));
+    return {};
+  };
+  if (const auto completed = complete_plan(); !completed) return wrong_usage(completed.error());
   plan.poll_group = poll_group.value_or(kAnyPollGroup);
   log::setup(log::Level::warn, log::Format::text);
   return run_plan(plan);

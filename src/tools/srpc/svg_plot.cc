@@ -28,22 +28,9 @@ constexpr std::array<std::string_view, 7> kColours = {"#0072b2", "#d55e00", "#00
 std::string escape(std::string_view text) {
   std::string out;
   for (const char c : text) {
-    switch (c) {
-      case '<':
-        out += "&lt;";
-        break;
-      case '>':
-        out += "&gt;";
-        break;
-      case '&':
-        out += "&amp;";
-        break;
-      case '"':
-        out += "&quot;";
-        break;
-      default:
-        out += c;
-    }
+    constexpr std::array kEntities = {"&lt;", "&gt;", "&amp;", "&quot;"};
+    const size_t special = std::string_view("<>&\"").find(c);
+    out += special == std::string_view::npos ? std::string_view(&c, 1) : kEntities.at(special);
   }
   return out;
 }
@@ -92,11 +79,11 @@ class Scale {
       }
       return;
     }
-    step_ = step_for(largest_);
-    top_ = std::ceil(largest_ / step_) * step_;
+    const double step = step_for(largest_);
+    top_ = std::ceil(largest_ / step) * step;
     // Counted, not added up: the top line would be lost to rounding.
-    const auto count = static_cast<int>(std::lround(top_ / step_));
-    for (int i = 0; i <= count; ++i) lines_.push_back(i * step_);
+    const auto count = static_cast<int>(std::lround(top_ / step));
+    for (int i = 0; i <= count; ++i) lines_.push_back(i * step);
   }
   const std::set<double>& places() const { return places_; }
   const std::vector<double>& lines() const { return lines_; }
@@ -116,7 +103,6 @@ class Scale {
   std::set<double> places_;
   double largest_ = 0;
   double least_ = std::numeric_limits<double>::infinity();
-  double step_ = 1;
   double bottom_ = 0;  // > 0: logarithmic
   double top_ = 1;
   std::vector<double> lines_;

@@ -66,9 +66,6 @@ class SweepCommand {
   const std::vector<std::string>& files() const { return files_; }
 
  private:
-  Failure cannot_write(const std::string& what) const {
-    return {Exit::failed, "io_error", fmt::format("can't write {}", what)};
-  }
   std::optional<Failure> write(const std::string& name, const std::string& content) {
     files_.push_back(name);
     if (!write_file(folder_ / name, content)) return cannot_write((folder_ / name).string());
@@ -97,11 +94,17 @@ class SweepCommand {
     ClientPlan plan = plan_.client;
     plan.sizes = std::move(sizes);
     plan.workload.operation = operation;
-    auto results = measure_all(plan, server, [&](const Measured& measured) {
+    return measure_all(plan, server, [&](const Measured& measured) {
       if (!plan.json) print_line(table_row(measured));
       all_.push_back(measured);
     });
-    return results;
+  }
+
+  std::optional<Failure> plot_latency_and_rate(const std::vector<Measured>& runs, const std::string& prefix,
+                                               const std::string& title) {
+    const Plot latency = plot_of(runs, title + ": median latency", "us", &median_us);
+    if (auto failed = write(prefix + "latency.svg", draw_svg(latency))) return failed;
+    return write(prefix + "rate.svg", draw_svg(plot_of(runs, title + ": rate", "calls per second", &rate)));
   }
 
   std::optional<Failure> measure_and_plot(const Address& server) {
@@ -109,23 +112,13 @@ class SweepCommand {
     const std::string what = fmt::format("SRPC {}", operation_name(operation));
     const Results small = measure_with(server, plan_.client.sizes, operation);
     if (!small) return small.error();
-    if (auto failed = write("latency.svg", draw_svg(plot_of(*small, what + ": median latency", "us", &median_us))))
-      return failed;
-    if (auto failed = write("rate.svg", draw_svg(plot_of(*small, what + ": rate", "calls per second", &rate))))
-      return failed;
+    if (auto failed = plot_latency_and_rate(*small, "", what)) return failed;
 
     if (const uint32_t replicas = all_.front().replicas; replicas > 0 && operation != Operation::replicated) {
       const Results replicated = measure_with(server, plan_.client.sizes, Operation::replicated);
       if (!replicated) return replicated.error();
       const std::string title = fmt::format("SRPC write to {} replicas", replicas + 1);
-      if (auto failed = write("replicated-latency.svg",
-                              draw_svg(plot_of(*replicated, title + ": median latency", "us", &median_us)))) {
-        return failed;
-      }
-      if (auto failed = write("replicated-rate.svg",
-                              draw_svg(plot_of(*replicated, title + ": rate", "calls per second", &rate)))) {
-        return failed;
-      }
+      if (auto failed = plot_latency_and_rate(*replicated, "replicated-", title)) return failed;
     }
 
     const Results bulk = measure_with(server, {plan_.bulk_size}, operation);
