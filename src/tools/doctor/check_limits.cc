@@ -22,10 +22,7 @@ std::optional<uint64_t> soft_limit(const std::string& text, std::string_view nam
   const size_t from = text.find_first_not_of(' ', at + name.size());
   if (from == std::string::npos) return std::nullopt;
   if (text.compare(from, 9, "unlimited") == 0) return kUnlimited;
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data() + from, text.data() + text.size(), value);
-  if (error != std::errc()) return std::nullopt;
-  return value;
+  return leading_number(std::string_view(text).substr(from));
 }
 
 bool may_lock_anything(const Machine& machine) {
@@ -44,9 +41,7 @@ void check_memlock(const Machine& machine, const std::string& limits, bool rdma,
   }
   const std::string text =
       fmt::format("locked memory: {}", *limit == kUnlimited ? "unlimited" : format_size_exact(*limit));
-  if (*limit == kUnlimited) {
-    findings.add(Level::ok, "memlock", text);
-  } else if (may_lock_anything(machine)) {
+  if (*limit != kUnlimited && may_lock_anything(machine)) {
     findings.add(Level::ok, "memlock", text + ", but CAP_IPC_LOCK overrides the limit");
   } else if (*limit < kLockedMemoryWanted) {
     findings.add(

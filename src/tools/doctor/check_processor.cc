@@ -60,9 +60,7 @@ uint64_t tightest(const Machine& machine, std::string_view file, Read read) {
 }
 
 uint64_t number_or_max(const std::string& text) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  return error == std::errc() ? value : kUnlimited;  // "max"
+  return leading_number(text).value_or(kUnlimited);  // "max"
 }
 
 // "QUOTA PERIOD", in us: hundredths of a core.

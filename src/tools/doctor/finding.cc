@@ -1,23 +1,13 @@
 #include "tools/doctor/finding.h"
 
 #include <algorithm>
+#include <array>
 
 namespace cairn::srpc::doctor {
 
 std::string_view level_name(Level level) {
-  switch (level) {
-    case Level::ok:
-      return "ok";
-    case Level::unknown:
-      return "unknown";
-    case Level::note:
-      return "note";
-    case Level::warning:
-      return "warning";
-    case Level::error:
-      return "error";
-  }
-  return "?";
+  constexpr std::array kNames = {"ok", "unknown", "note", "warning", "error"};
+  return kNames.at(std::to_underlying(level));
 }
 
 Level Findings::worst() const {

@@ -80,13 +80,14 @@ std::optional<std::string> Machine::read(const std::string& path) const {
   return text;
 }
 
-std::optional<uint64_t> Machine::read_number(const std::string& path) const {
-  const auto text = read(path);
-  if (!text) return std::nullopt;
+std::optional<uint64_t> leading_number(std::string_view text) {
   uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), value);
-  if (error != std::errc()) return std::nullopt;
+  if (std::from_chars(text.data(), text.data() + text.size(), value).ec != std::errc()) return std::nullopt;
   return value;
+}
+
+std::optional<uint64_t> Machine::read_number(const std::string& path) const {
+  return leading_number(read(path).value_or(""));
 }
 
 std::vector<std::string> Machine::list(const std::string& path) const {

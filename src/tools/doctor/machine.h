@@ -38,5 +38,7 @@ Machine this_machine();
 
 // The value of "Key:   value" in the text of a file such as /proc/self/status.
 std::optional<std::string> value_of(const std::string& text, std::string_view key);
+// The decimal number with which `text` begins.
+std::optional<uint64_t> leading_number(std::string_view text);
 
 }  // namespace cairn::srpc::doctor

@@ -70,14 +70,8 @@ int run(int argc, char** argv) {
   }
   const Findings findings = examine(this_machine());
   json ? print_json(findings, only_problems) : print_text(findings, only_problems);
-  switch (findings.worst()) {
-    case Level::error:
-      return kExitError;
-    case Level::warning:
-      return kExitWarning;
-    default:
-      return 0;
-  }
+  if (findings.worst() == Level::error) return kExitError;
+  return findings.worst() == Level::warning ? kExitWarning : 0;
 }
 
 }  // namespace
