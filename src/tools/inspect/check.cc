@@ -50,7 +50,6 @@ class ShardCheck {
   Task<Result<void>> look_at_journal();
   Task<Result<void>> read_inline_pages(engine::Lsn first, uint32_t count);
   void claim_units();
-  void claim(const engine::Chunk& chunk, Place place);
   void skip_rewritten_pages();
   void share_units();
   bool agree(const Place& one, const Place& other);
@@ -167,12 +166,6 @@ Task<Result<void>> ShardCheck::look_at_journal() {
   co_return Result<void>{};
 }
 
-void ShardCheck::claim(const engine::Chunk& chunk, Place place) {
-  const UnitSlot& slot = chunk.slots[place.first_page / kPagesPerUnit];
-  place.crc = slot.crc;
-  places_.push_back(place);
-}
-
 // Also in units that only the journal knows, since a write-back needs no checkpoint.
 void ShardCheck::skip_rewritten_pages() {
   for (Place& place : places_) {
@@ -198,13 +191,13 @@ void ShardCheck::claim_units() {
                   .chunk = id,
                   .first_page = index * kPagesPerUnit,
                   .present = own,
-                  .crc = {}};
-      claim(chunk, place);
+                  .crc = slot.crc};
+      places_.push_back(place);
       for (const engine::Inherited& one : chunk.slots.inherited()) {
         if (one.slot != index) continue;
         place.unit = one.unit;
         place.present = one.pages;
-        claim(chunk, place);
+        places_.push_back(place);
       }
     }
   }
@@ -260,8 +253,7 @@ Task<Result<void>> ShardCheck::read_units() {
   CO_TRY(auto memory, co_await pool_.alloc(kUnitBytes, mem::Purpose::internal));
   for (size_t i = 0; i < places_.size(); ++i) {
     const Place& place = places_[i];
-    bool whole = true;
-    if (!co_await engine::read(device_, layout_.unit_offset(place.unit), memory)) whole = false;
+    const bool whole = bool(co_await engine::read(device_, layout_.unit_offset(place.unit), memory));
     for (uint32_t page = 0; page < kPagesPerUnit; ++page) {
       if ((place.present >> page & 1) == 0) continue;
       ++report_.pages;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <iterator>
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
@@ -42,32 +41,32 @@ std::string flags_of(const engine::Superblock& block) {
                      block.fenced ? "fenced" : "");
 }
 
-std::string units_of(const engine::Record& record) {
+// "0-3,7".
+std::string runs_of(const std::vector<uint32_t>& numbers) {
   std::string text;
-  for (size_t i = 0; i < record.units.size();) {
+  for (size_t i = 0; i < numbers.size();) {
     size_t n = 1;
-    while (i + n < record.units.size() && record.units[i + n].value == record.units[i].value + n) ++n;
-    const uint32_t first = record.units[i].value;
+    while (i + n < numbers.size() && numbers[i + n] == numbers[i] + n) ++n;
     text += text.empty() ? "" : ",";
-    text += n == 1 ? fmt::format("{}", first) : fmt::format("{}-{}", first, first + n - 1);
+    text += n == 1 ? fmt::format("{}", numbers[i]) : fmt::format("{}-{}", numbers[i], numbers[i + n - 1]);
     i += n;
   }
   return text;
 }
 
-// "0-3,7": the bits that are set.
+std::vector<uint32_t> units_of(const engine::Record& record) {
+  std::vector<uint32_t> units;
+  for (const engine::Unit unit : record.units) units.push_back(unit.value);
+  return units;
+}
+
+// The bits that are set.
 std::string pages_of(uint16_t bits) {
-  std::string text;
-  for (uint32_t page = 0; page < engine::kPagesPerUnit;) {
-    uint32_t end = page;
-    while (end < engine::kPagesPerUnit && (bits >> end & 1) != 0) ++end;
-    if (end > page) {
-      text += text.empty() ? "" : ",";
-      text += end == page + 1 ? fmt::format("{}", page) : fmt::format("{}-{}", page, end - 1);
-    }
-    page = std::max(end, page + 1);
+  std::vector<uint32_t> pages;
+  for (uint32_t page = 0; page < engine::kPagesPerUnit; ++page) {
+    if ((bits >> page & 1) != 0) pages.push_back(page);
   }
-  return text;
+  return runs_of(pages);
 }
 
 }  // namespace
@@ -76,27 +75,27 @@ std::string text_of(const Overview& overview) {
   const DeviceView& view = *overview.device;
   std::string out = fmt::format("device {}  cluster {}  format {}\n", view.header.device.to_string(),
                                 view.header.cluster.to_string(), view.header.version.get());
-  fmt::format_to(std::back_inserter(out), "{}  {} shards of {}, each with a journal of {}  {}\n",
-                 format_size(view.header.device_bytes), view.geometry.shard_count,
-                 format_size(view.geometry.shard_bytes), format_size(view.geometry.journal_bytes),
-                 view.header.state == engine::DeviceHeader::ready ? "ready" : "formatting was interrupted");
+  out += fmt::format("{}  {} shards of {}, each with a journal of {}  {}\n", format_size(view.header.device_bytes),
+                     view.geometry.shard_count, format_size(view.geometry.shard_bytes),
+                     format_size(view.geometry.journal_bytes),
+                     view.header.state == engine::DeviceHeader::ready ? "ready" : "formatting was interrupted");
   for (const HeaderCopy& copy : view.copies) {
-    fmt::format_to(std::back_inserter(out), "header at {:>7}: {}\n", copy.offset, name_of(copy.kind));
+    out += fmt::format("header at {:>7}: {}\n", copy.offset, name_of(copy.kind));
   }
-  fmt::format_to(std::back_inserter(out), "\n{:>5} {:>5} {:>10} {:>6} {:>14} {:>14} {:>10}  {}\n", "shard", "slot",
-                 "generation", "epoch", "tail", "durable", "checkpoint", "");
+  out += fmt::format("\n{:>5} {:>5} {:>10} {:>6} {:>14} {:>14} {:>10}  {}\n", "shard", "slot", "generation", "epoch",
+                     "tail", "durable", "checkpoint", "");
   for (const ShownShard& shard : overview.shards) {
     for (uint32_t slot = 0; slot < shard.superblocks.slots.size(); ++slot) {
       const auto& block = shard.superblocks.slots[slot];
       const bool counts = shard.superblocks.current == slot;
       if (!block) {
-        fmt::format_to(std::back_inserter(out), "{:>5} {:>5} {}\n", shard.shard, slot, block.error().to_string());
+        out += fmt::format("{:>5} {:>5} {}\n", shard.shard, slot, block.error().to_string());
         continue;
       }
-      fmt::format_to(std::back_inserter(out), "{:>5} {:>5} {:>10} {:>6} {:>14} {:>14} {:>10}  {}\n", shard.shard, slot,
-                     block->generation, block->epoch, block->tail.value, block->durable.value, block->checkpoint,
-                     fmt::format("{}{}{}", counts ? "<- current" : "", counts && !flags_of(*block).empty() ? ", " : "",
-                                 flags_of(*block)));
+      out += fmt::format("{:>5} {:>5} {:>10} {:>6} {:>14} {:>14} {:>10}  {}\n", shard.shard, slot, block->generation,
+                         block->epoch, block->tail.value, block->durable.value, block->checkpoint,
+                         fmt::format("{}{}{}", counts ? "<- current" : "",
+                                     counts && !flags_of(*block).empty() ? ", " : "", flags_of(*block)));
     }
   }
   return out;
@@ -143,22 +142,22 @@ std::string text_of(uint32_t shard, const JournalView& journal) {
                                 journal.replay.end.value, journal.replay.entries.size());
   if (journal.replay.damage) out += fmt::format("{}\n", *journal.replay.damage);
   if (!journal.replay.entries.empty()) {
-    fmt::format_to(std::back_inserter(out), "\n{:>14} {:>6} {:>8} {:8} {:32} {:>8} {:>8}  {}\n", "batch", "group",
-                   "index", "kind", "chunk", "offset", "length", "units, inline pages");
+    out += fmt::format("\n{:>14} {:>6} {:>8} {:8} {:32} {:>8} {:>8}  {}\n", "batch", "group", "index", "kind", "chunk",
+                       "offset", "length", "units, inline pages");
   }
   for (const engine::ReplayedEntry& entry : journal.replay.entries) {
     const engine::Record& record = entry.record;
     const bool of_chunk = !record.chunk.is_zero();
-    std::string where = units_of(record);
+    std::string where = runs_of(units_of(record));
     if (!record.source.is_zero()) where = fmt::format("of {} at {}", record.source.to_string(), record.source_offset);
     if (record.plan.inline_pages() > 0) {
       where += fmt::format("{}{} inline{}", where.empty() ? "" : ", ", record.plan.inline_pages(),
                            entry.rotten_pages != 0 ? " (corrupt)" : "");
     }
-    fmt::format_to(std::back_inserter(out), "{:>14} {:>6} {:>8} {:8} {:32} {:>8} {:>8}  {}\n", entry.batch.value,
-                   record.group.value, record.index.value, name_of(record.kind),
-                   of_chunk ? record.chunk.to_string() : "", of_chunk ? fmt::format("{}", record.offset) : "",
-                   of_chunk ? record.length : static_cast<uint32_t>(record.body.size()), where);
+    out += fmt::format("{:>14} {:>6} {:>8} {:8} {:32} {:>8} {:>8}  {}\n", entry.batch.value, record.group.value,
+                       record.index.value, name_of(record.kind), of_chunk ? record.chunk.to_string() : "",
+                       of_chunk ? fmt::format("{}", record.offset) : "",
+                       of_chunk ? record.length : static_cast<uint32_t>(record.body.size()), where);
   }
   return out;
 }
@@ -167,8 +166,6 @@ Json json_of(uint32_t shard, const JournalView& journal) {
   Json entries = Json::array();
   for (const engine::ReplayedEntry& entry : journal.replay.entries) {
     const engine::Record& record = entry.record;
-    Json units = Json::array();
-    for (const engine::Unit unit : record.units) units.push_back(unit.value);
     entries.push_back({{"batch", entry.batch.value},
                        {"group", record.group.value},
                        {"term", record.term.value},
@@ -179,7 +176,7 @@ Json json_of(uint32_t shard, const JournalView& journal) {
                        {"offset", record.offset},
                        {"length", record.length},
                        {"body_bytes", record.body.size()},
-                       {"units", units},
+                       {"units", units_of(record)},
                        {"inline_pages", record.plan.inline_pages()},
                        {"rotten_inline_pages", std::popcount(entry.rotten_pages)}});
   }
@@ -194,18 +191,18 @@ Json json_of(uint32_t shard, const JournalView& journal) {
 std::string text_of(engine::ChunkId id, const ChunkView& view) {
   std::string out = fmt::format("chunk {}  shard {}  group {}  {} bytes  last changed by entry {}\n", id.to_string(),
                                 view.shard, view.chunk.group.value, view.chunk.size, view.chunk.last_change.value);
-  fmt::format_to(std::back_inserter(out), "\n{:>9} {:>9} {:>16}  {:16} {:12} {}\n", "at", "unit", "device offset",
-                 "pages present", "lost", "bad checksum");
+  out += fmt::format("\n{:>9} {:>9} {:>16}  {:16} {:12} {}\n", "at", "unit", "device offset", "pages present", "lost",
+                     "bad checksum");
   for (size_t i = 0; i < view.chunk.slots.size(); ++i) {
     const engine::UnitSlot& slot = view.chunk.slots[i];
     if (!slot.mapped()) continue;
-    fmt::format_to(std::back_inserter(out), "{:>9} {:>9} {:>16}  {:16} {:12} {}\n", i * engine::kUnitBytes,
-                   slot.unit.value, view.layout.unit_offset(slot.unit), pages_of(slot.present), pages_of(slot.lost),
-                   pages_of(view.bad[i]));
+    out += fmt::format("{:>9} {:>9} {:>16}  {:16} {:12} {}\n", i * engine::kUnitBytes, slot.unit.value,
+                       view.layout.unit_offset(slot.unit), pages_of(slot.present), pages_of(slot.lost),
+                       pages_of(view.bad[i]));
     for (const engine::Inherited& one : view.chunk.slots.inherited()) {
       if (one.slot != i) continue;
-      fmt::format_to(std::back_inserter(out), "{:>9} {:>9} {:>16}  {:16} (inherited from the clone's source)\n", "",
-                     one.unit.value, view.layout.unit_offset(one.unit), pages_of(one.pages));
+      out += fmt::format("{:>9} {:>9} {:>16}  {:16} (inherited from the clone's source)\n", "", one.unit.value,
+                         view.layout.unit_offset(one.unit), pages_of(one.pages));
     }
   }
   return out;
@@ -244,15 +241,14 @@ std::string text_of(uint32_t shard, const ChunkList& list) {
   std::string out = fmt::format("{:32} {:>8} {:>6} {:>12} {:>6}\n", "chunk", "bytes", "group", "last change", "units");
   for (const ChunkList::Item& item : list.items) {
     if (!item.chunk) {
-      fmt::format_to(std::back_inserter(out), "{:32} {}\n", item.id.to_string(), item.chunk.error().to_string());
+      out += fmt::format("{:32} {}\n", item.id.to_string(), item.chunk.error().to_string());
       continue;
     }
-    fmt::format_to(std::back_inserter(out), "{:32} {:>8} {:>6} {:>12} {:>6}\n", item.id.to_string(), item.chunk->size,
-                   item.chunk->group.value, item.chunk->last_change.value, units_of(*item.chunk).size());
+    out += fmt::format("{:32} {:>8} {:>6} {:>12} {:>6}\n", item.id.to_string(), item.chunk->size,
+                       item.chunk->group.value, item.chunk->last_change.value, units_of(*item.chunk).size());
   }
   if (list.more) {
-    fmt::format_to(std::back_inserter(out), "there are more: chunks {} --after {}\n", shard,
-                   list.items.back().id.to_string());
+    out += fmt::format("there are more: chunks {} --after {}\n", shard, list.items.back().id.to_string());
   }
   return out;
 }
