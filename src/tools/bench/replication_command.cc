@@ -19,11 +19,6 @@
 namespace cairn::bench {
 namespace {
 
-Result<Measured> run_once(const NvmeTarget::Name& name, const Workload& workload) {
-  TRY(NvmeTarget target, NvmeTarget::open(name));
-  return target.run(workload);
-}
-
 bool has_rdma_device() {
   const auto found = srpc::rdma::system_verbs()->devices();
   return found && !found->empty();
@@ -123,7 +118,8 @@ class ReplicationRun {
   }
 
   Result<void> add_point(Curve& curve, const NvmeTarget::Name& name, const Workload& workload) {
-    TRY(const Measured measured, run_once(name, workload));
+    TRY(NvmeTarget target, NvmeTarget::open(name));
+    TRY(const Measured measured, target.run(workload));
     curve.points.push_back({.run = {.workload = workload, .target = measured}});
     ++step_;
     return {};

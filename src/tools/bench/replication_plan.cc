@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
-#include <nlohmann/json.hpp>
 #include <set>
 
 #include "base/units.h"
+#include "base/utf8.h"
 #include "tools/bench/local_cluster.h"
 #include "tools/bench/scratch_devices.h"
 
@@ -58,12 +58,9 @@ Result<std::vector<Workload>> plan_workloads(const ReplicationOptions& options) 
 
 // JSON and XML need valid UTF-8, and XML has no control characters.
 bool is_label(const std::string& text) {
-  using Json = nlohmann::json;
-  const auto dump = [&](Json::error_handler_t invalid) { return Json(text).dump(-1, ' ', false, invalid); };
   const auto characters = std::ranges::count_if(text, [](unsigned char c) { return (c & 0xc0) != 0x80; });
   return characters > 0 && characters <= kMostLabelCharacters &&
-         std::ranges::none_of(text, [](unsigned char c) { return c < ' '; }) &&
-         dump(Json::error_handler_t::ignore) == dump(Json::error_handler_t::replace);
+         std::ranges::none_of(text, [](unsigned char c) { return c < ' '; }) && is_utf8(text);
 }
 
 Result<std::vector<ReplicationPlan::Target>> plan_targets(const ReplicationOptions& options) {
