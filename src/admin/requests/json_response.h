@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include "admin/message.h"
 #include "reactor/task.h"
@@ -18,6 +19,14 @@ inline nlohmann::json nullable_text(const std::string& text) {
 }
 inline nlohmann::json nullable_time(int64_t unix_ns) {
   return unix_ns == 0 ? nlohmann::json() : nlohmann::json(unix_ns);
+}
+
+// A list with `describe(item)` for each item.
+template <typename Items, typename Describe>
+nlohmann::json json_list(const Items& items, Describe describe) {
+  nlohmann::json list = nlohmann::json::array();
+  for (const auto& item : items) list.push_back(std::invoke(describe, item));
+  return list;
 }
 
 inline Response json_response(const nlohmann::json& body, int status = 200) {

@@ -114,9 +114,7 @@ JsonTask restore_everything(const Call& call) {
 JsonTask list_jobs(const Call& call) {
   CO_TRY(require_backups(call.api.backups));
   CO_TRY(const auto jobs, co_await call.api.backups->jobs(call.client_context()));
-  json list = json::array();
-  for (const backup::Job& job : jobs) list.push_back(backup_job_json(job));
-  co_return json{{"jobs", std::move(list)}};
+  co_return json{{"jobs", json_list(jobs, &backup_job_json)}};
 }
 
 JsonTask call_on_job(const Call& call, JobMethod method) {

@@ -61,12 +61,6 @@ Result<client_keys::KeyRecord> requested_client_key(const Request& request, int6
   return key;
 }
 
-json key_resources_json(const std::vector<client_keys::Resource>& resources) {
-  json names = json::array();
-  for (const client_keys::Resource& resource : resources) names.push_back(resource.name);
-  return names;
-}
-
 Result<client_keys::KeyStore> client_key_store(const Call& call) {
   if (call.api.files == nullptr) return Error(Errc::unsupported, "this node has no client keys");
   return client_keys::KeyStore(call.api.files->loop(), call.api.files->client(), call.client_context());
@@ -75,8 +69,8 @@ Result<client_keys::KeyStore> client_key_store(const Call& call) {
 json client_key_json(const Call& call, const client_keys::KeyRecord& key, const client_keys::KeyStore& store) {
   constexpr std::array kStateNames{"active", "expired", "suspended"};
   return {{"name", key.name},
-          {"file_systems", key_resources_json(key.file_systems)},
-          {"volumes", key_resources_json(key.volumes)},
+          {"file_systems", json_list(key.file_systems, &client_keys::Resource::name)},
+          {"volumes", json_list(key.volumes, &client_keys::Resource::name)},
           {"read_only", key.read_only},
           {"created_unix_ns", key.created_unix_ns},
           {"expires_unix_ns", key.expires_unix_ns == 0 ? json() : json(key.expires_unix_ns)},

@@ -29,8 +29,6 @@ json nodes_of(const cluster::Health& health) {
   for (const cluster::NodeSummary& node : health.nodes) {
     const auto known = health.formats.releases.find(node.entry.id);
     const auto release = known == health.formats.releases.end() ? cluster::Formats::Release() : known->second;
-    json devices = json::array();
-    for (const Id128& device : node.devices) devices.push_back(device.to_string());
     nodes.push_back({{"id", node.entry.id.to_string()},
                      {"name", node.entry.name},
                      {"state", cluster::name_of(node.state)},
@@ -48,7 +46,7 @@ json nodes_of(const cluster::Health& health) {
                      {"demoted", node.demoted},
                      {"maintenance", node.entry.in_maintenance()},
                      {"maintenance_seconds", whole_seconds(node.maintenance_left)},
-                     {"devices", std::move(devices)},
+                     {"devices", json_list(node.devices, &Id128::to_string)},
                      {"replicas", node.replicas},
                      {"leaders", node.leaders},
                      {"replica_bytes", node.replica_bytes},

@@ -20,8 +20,7 @@ namespace {
 json damaged_file_json(const file::DamagedFile& damaged) {
   json chunks = json::array();
   for (const auto& [offset, gap] : damaged.gaps) {
-    json versions = json::array();
-    for (const Id128 version : gap.survivors.versions) versions.emplace_back(version.to_string());
+    json versions = json_list(gap.survivors.versions, &Id128::to_string);
     chunks.push_back({{"offset", offset}, {"length", gap.length}, {"versions", std::move(versions)}});
   }
   return {{"path", damaged.path},
@@ -57,13 +56,11 @@ JsonTask salvage_files(const Call& call) {
     file::SalvageWriter writer(*call.api.files, plan, call.cancel);
     CO_TRY(co_await writer.run(destination, pool, call.api.rng));
   }
-  json files = json::array();
-  for (const file::DamagedFile& damaged : plan.files) files.push_back(damaged_file_json(damaged));
   co_return json{{"destination", writes ? json(destination) : json()},
                  {"copies", copies},
                  {"bytes", plan.bytes()},
                  {"remaining", plan.remaining},
-                 {"files", std::move(files)}};
+                 {"files", json_list(plan.files, &damaged_file_json)}};
 }
 
 }  // namespace

@@ -160,10 +160,7 @@ json to_json(const cluster::LinkStatus& link) {
 }
 
 json to_json(const NodeStatus& status) {
-  json reactors = json::array();
-  for (const auto& reactor : status.reactors) reactors.push_back(to_json(reactor));
-  json devices = json::array();
-  for (const auto& device : status.devices) devices.push_back(to_json(device));
+  const auto part_json = [](const auto& part) { return to_json(part); };
   json groups = json::array();
   for (const auto& group : status.groups) {
     groups.push_back({{"id", group.id},
@@ -178,8 +175,6 @@ json to_json(const NodeStatus& status) {
   for (const auto& gateway : status.gateways) {
     gateways.push_back({{"service", gateway.service}, {"address", gateway.address}});
   }
-  json links = json::array();
-  for (const auto& link : status.links) links.push_back(to_json(link));
   json problems = problems_of(status);
   return {{"cluster_id", status.cluster_id.to_string()},
           {"node_id", status.node_id.to_string()},
@@ -197,12 +192,12 @@ json to_json(const NodeStatus& status) {
             {"nearly_full", status.store.nearly_full},
             {"available_bytes", status.store.available_bytes},
             {"directory", status.store.directory}}},
-          {"devices", std::move(devices)},
-          {"reactors", std::move(reactors)},
+          {"devices", json_list(status.devices, part_json)},
+          {"reactors", json_list(status.reactors, part_json)},
           {"groups", std::move(groups)},
           {"gateways", std::move(gateways)},
           {"network_encryption", status.network_encryption},
-          {"links", std::move(links)}};
+          {"links", json_list(status.links, part_json)}};
 }
 
 JsonTask show_liveness(const Call& /*call*/) {

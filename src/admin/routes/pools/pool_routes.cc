@@ -334,11 +334,7 @@ JsonTask update_device(const Call& call) {
 
 }  // namespace
 
-json pools_json(const cluster::Health& health) {
-  json pools = json::array();
-  for (const cluster::PoolSummary& pool : health.pools) pools.push_back(pool_json(pool));
-  return pools;
-}
+json pools_json(const cluster::Health& health) { return json_list(health.pools, &pool_json); }
 
 std::vector<Route> pool_routes() {
   return {

@@ -131,9 +131,7 @@ JsonTask readdress_cluster(const Call& call) {
                     fmt::format("'addresses' must be a list of up to {} texts", kMaxNodeAddresses));
   }
   CO_TRY(const auto moved, co_await call.api.node.cluster().readdress(list.get<std::vector<std::string>>()));
-  json nodes = json::array();
-  for (const control::NodeEntry& node : moved) nodes.push_back(node_address_json(node));
-  co_return json{{"moved", std::move(nodes)}};
+  co_return json{{"moved", json_list(moved, &node_address_json)}};
 }
 
 }  // namespace

@@ -155,9 +155,7 @@ JsonTask probe_remote(const Call& call, const remote::Remote& remote, bool creat
 
 JsonTask list_remotes(const Call& call) {
   CO_TRY(const auto remotes, co_await remote::Registry(call.api.client).list(call.client_context()));
-  json list = json::array();
-  for (const remote::Remote& remote : remotes) list.push_back(registered_remote_json(remote));
-  co_return json{{"remotes", std::move(list)}};
+  co_return json{{"remotes", json_list(remotes, &registered_remote_json)}};
 }
 
 JsonTask get_remote(const Call& call) {

@@ -68,9 +68,7 @@ JsonTask status_after(const Call& call, Result<void> change) {
 JsonTask list_replications(const Call& call) {
   CO_TRY(auto* const replication, replication_service(call));
   CO_TRY(const auto statuses, co_await replication->statuses(call.within()));
-  json buckets = json::array();
-  for (const object::ReplicationStatus& status : statuses) buckets.push_back(bucket_replication_json(status));
-  co_return json{{"buckets", std::move(buckets)}};
+  co_return json{{"buckets", json_list(statuses, &bucket_replication_json)}};
 }
 
 JsonTask enable_replication(const Call& call) {

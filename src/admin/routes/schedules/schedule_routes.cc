@@ -82,9 +82,7 @@ Task<Result<backup::ScheduleStatus>> find_schedule(const Call& call, std::string
 JsonTask list_schedules(const Call& call) {
   CO_TRY(require_backups(call.api.backups));
   CO_TRY(const auto all, co_await call.api.backups->schedules(call.client_context()));
-  json list = json::array();
-  for (const backup::ScheduleStatus& status : all) list.push_back(schedule_status_json(status));
-  co_return json{{"schedules", std::move(list)}};
+  co_return json{{"schedules", json_list(all, &schedule_status_json)}};
 }
 
 JsonTask get_schedule(const Call& call) {
