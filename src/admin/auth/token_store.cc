@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "admin/requests/input.h"
 #include "admin/secrets.h"
 #include "client/pagers.h"
 #include "control/cluster_map.h"
@@ -35,12 +36,8 @@ Result<TokenRecord> unseal_token_record(std::string_view sealed) {
 }
 
 Result<void> check_token_name(std::string_view name) {
-  const auto is_alphanumeric = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-  };
-  const auto fits = [&](char c) { return is_alphanumeric(c) || c == '-' || c == '.' || c == '_'; };
-  if (!name.empty() && name.size() <= kMaxTokenNameBytes && is_alphanumeric(name.front()) &&
-      std::ranges::all_of(name, fits)) {
+  if (!name.empty() && name.size() <= kMaxTokenNameBytes && is_alphanumeric_or(name.substr(0, 1), "") &&
+      is_alphanumeric_or(name, "-._")) {
     return {};
   }
   return Error(

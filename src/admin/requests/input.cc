@@ -96,6 +96,14 @@ Result<uint64_t> rate_member(const nlohmann::json& body, const char* name, uint6
   return typed_member(body, name, missing, &parse_rate);
 }
 
+Result<Duration> validity_member(const nlohmann::json& body, uint64_t missing_seconds) {
+  constexpr uint64_t kMaxSeconds = uint64_t{3650} * 24 * 3600;
+  TRY(const uint64_t count, number_member(body, "valid_seconds", missing_seconds));
+  if (count > 0 && count <= kMaxSeconds) return seconds(static_cast<int64_t>(count));
+  return Error(Errc::invalid_argument,
+               fmt::format("'valid_seconds' must be from 1 to {}, which is 3650 days", kMaxSeconds));
+}
+
 Result<bool> flag_member(const nlohmann::json& body, const char* name) {
   const auto found = body.find(name);
   if (found == body.end() || found->is_null()) return false;
@@ -115,6 +123,12 @@ Result<bool> flag_parameter(const Request& request, std::string_view name) {
   if (given == "=true" || given == "=1" || given.empty()) return true;
   if (given == "=false" || given == "=0") return false;
   return Error(Errc::invalid_argument, fmt::format("unknown query parameter; this path accepts only {}=true", name));
+}
+
+bool is_alphanumeric_or(std::string_view text, std::string_view others) {
+  return std::ranges::all_of(text, [others](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || others.contains(c);
+  });
 }
 
 Error exists_with(std::string_view kind, std::string_view name, std::string_view difference) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "admin/message.h"
+#include "base/time.h"
 
 namespace cairn::admin {
 
@@ -30,11 +31,16 @@ Result<uint64_t> number_member(const nlohmann::json& body, const char* name, uin
 Result<uint64_t> size_member(const nlohmann::json& body, const char* name, uint64_t missing);
 // The same, or a text such as "200MB/s".
 Result<uint64_t> rate_member(const nlohmann::json& body, const char* name, uint64_t missing);
+// The member "valid_seconds" of a credential: from 1 second to 3650 days.
+Result<Duration> validity_member(const nlohmann::json& body, uint64_t missing_seconds);
 // false when missing.
 Result<bool> flag_member(const nlohmann::json& body, const char* name);
 Result<std::optional<bool>> optional_flag_member(const nlohmann::json& body, const char* name);
 // "true"/"1" or absent for the one query parameter `name`; everything else is invalid_argument.
 Result<bool> flag_parameter(const Request& request, std::string_view name);
+// Whether `text` has only ASCII letters, digits and characters of `others`.
+bool is_alphanumeric_or(std::string_view text, std::string_view others);
+
 // For a create with "idempotent" that finds a resource other than it asks for. `difference`: "another size".
 Error exists_with(std::string_view kind, std::string_view name, std::string_view difference);
 // The one query parameter `name`, decoded, or "".

@@ -1,4 +1,5 @@
 #include "admin/requests/labels.h"
+#include "admin/requests/input.h"
 
 #include <fmt/format.h>
 
@@ -19,11 +20,7 @@ constexpr std::array<std::string_view, 4> kLabelsOfRestores{"cairn/restored-by",
                                                             "cairn/restored-after-loss", "cairn/exports-restored"};
 
 Result<void> check_label_name(std::string_view name) {
-  const auto fits = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("-._/").contains(c);
-  };
-  if (!name.empty() && name.size() <= kMaxLabelNameBytes && std::ranges::all_of(name, fits)) return {};
+  if (!name.empty() && name.size() <= kMaxLabelNameBytes && is_alphanumeric_or(name, "-._/")) return {};
   return Error(Errc::invalid_argument,
                fmt::format("'{}' is not a valid label name: use 1 to {} letters, digits, '-', '.', '_' and '/'",
                            name.substr(0, 2 * kMaxLabelNameBytes), kMaxLabelNameBytes));

@@ -25,19 +25,11 @@ constexpr uint64_t kMaxAccessKeySeconds = uint64_t{3650} * 24 * 3600;
 json key_json(const object::ObjectStore::AccessKey& key) {
   return {{"access_key", key.access_key},
           {"created_unix_ns", key.created_unix_ns},
-          {"expires_unix_ns", key.expires_unix_ns == 0 ? json() : json(key.expires_unix_ns)},
+          {"expires_unix_ns", nullable_time(key.expires_unix_ns)},
           {"note", key.note},
           {"user", key.user},
           {"restricted", key.restricted},
-          {"policy", key.policy.empty() ? json() : json(key.policy)}};
-}
-
-bool only_of(std::string_view text, std::string_view also) {
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-    if (!plain && also.find(c) == std::string_view::npos) return false;
-  }
-  return true;
+          {"policy", nullable_text(key.policy)}};
 }
 
 Result<void> check_secret_key(std::string_view secret) {
@@ -100,7 +92,7 @@ JsonTask delete_access_key(const Call& call) {
 
 // S3 clients put the access key between slashes in the Authorization header, so it holds none of its separators.
 Result<void> check_access_key(std::string_view key) {
-  if (key.size() < 3 || key.size() > 128 || !only_of(key, "-_.@+")) {
+  if (key.size() < 3 || key.size() > 128 || !is_alphanumeric_or(key, "-_.@+")) {
     return Error(Errc::invalid_argument,
                  "an access key must consist of 3 to 128 letters, digits, '-', '_', '.', '@' and '+'");
   }

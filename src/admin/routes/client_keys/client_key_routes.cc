@@ -21,8 +21,6 @@
 namespace cairn::admin {
 namespace {
 
-constexpr uint64_t kMaxClientKeySeconds = uint64_t{3650} * 24 * 3600;
-
 // Without their ids.
 Result<std::vector<client_keys::Resource>> key_resources_member(const json& body, const char* member) {
   std::vector<client_keys::Resource> resources;
@@ -52,12 +50,8 @@ Result<client_keys::KeyRecord> requested_client_key(const Request& request, int6
     return Error(Errc::invalid_argument, "a client key needs either 'file_systems' (--fs) or 'volumes' (--volume)");
   TRY(key.read_only, flag_member(body, "read_only"));
   if (!has_member(body, "valid_seconds")) return key;
-  TRY(const uint64_t valid, number_member(body, "valid_seconds", 0));
-  if (valid == 0 || valid > kMaxClientKeySeconds) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("'valid_seconds' must be from 1 to {}, which is 3650 days", kMaxClientKeySeconds));
-  }
-  key.expires_unix_ns = unix_ns + seconds(static_cast<int64_t>(valid)).ns;
+  TRY(const Duration valid, validity_member(body, 0));
+  key.expires_unix_ns = unix_ns + valid.ns;
   return key;
 }
 

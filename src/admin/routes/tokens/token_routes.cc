@@ -20,9 +20,7 @@
 namespace cairn::admin {
 namespace {
 
-constexpr uint64_t kSecondsPerDay = uint64_t{24} * 3600;
-constexpr uint64_t kDefaultValidSeconds = 90 * kSecondsPerDay;
-constexpr uint64_t kMaxValidSeconds = 3650 * kSecondsPerDay;
+constexpr uint64_t kDefaultValidSeconds = uint64_t{90} * 24 * 3600;
 
 json principal_json(const Principal& principal) {
   return {{"name", nullable_text(principal.name)},
@@ -52,13 +50,9 @@ Result<NewToken> make_token(const Call& call) {
     if (principal.role != Role::provisioner)
       return Error(Errc::invalid_argument, "only a provisioner can have a scope");
   }
-  TRY(const uint64_t valid_seconds, number_member(body, "valid_seconds", kDefaultValidSeconds));
-  if (valid_seconds == 0 || valid_seconds > kMaxValidSeconds) {
-    return Error(Errc::invalid_argument,
-                 fmt::format("'valid_seconds' must be from 1 to {}, which is 3650 days", kMaxValidSeconds));
-  }
+  TRY(const Duration valid, validity_member(body, kDefaultValidSeconds));
   const int64_t now = call.api.wall_clock.unix_ns();
-  principal.expires_unix_ns = now + seconds(static_cast<int64_t>(valid_seconds)).ns;
+  principal.expires_unix_ns = now + valid.ns;
   principal.id = Id128::random(call.api.rng);
   const std::string text = new_token_text(principal.name, call.secrets);
   return NewToken{.record = {.principal = std::move(principal),
