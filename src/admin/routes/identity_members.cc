@@ -21,9 +21,7 @@ Task<Result<identity::CatalogPtr>> read_identity_catalog(const Call& call) {
 }
 
 Task<Result<object::UserPtr>> find_named_user(const Call& call, std::string name) {
-  auto user = co_await call.directory().find_user(name, call.within());
-  if (!user) co_return naming("user", name, user.error());
-  co_return user;
+  co_return naming("user", name, co_await call.directory().find_user(name, call.within()));
 }
 
 Result<void> check_has_local_members(const identity::Group& group) {

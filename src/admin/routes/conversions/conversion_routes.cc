@@ -73,9 +73,8 @@ JsonTask convert_bucket(const Call& call) {
 }  // namespace
 
 JsonTask conversion_json(const Call& call) {
-  CO_TRY(const auto found,
+  CO_TRY(const std::optional<object::ConversionProgress> progress,
          naming("bucket", call.name, co_await call.api.objects.conversion_of(call.name, call.within())));
-  const std::optional<object::ConversionProgress>& progress = found;
   if (!progress) co_return json();
   co_return json{{"finished", progress->finished},
                  {"visited_versions", progress->visited},

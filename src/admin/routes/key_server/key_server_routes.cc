@@ -39,9 +39,12 @@ Result<object::TransitSettings> transit_settings_of(const json& body) {
   return settings;
 }
 
+object::KeyServerControl key_server_of(const Call& call) {
+  return object::KeyServerControl(call.directory().master_keys(), call.cancel);
+}
+
 JsonTask show_key_server(const Call& call) {
-  object::KeyServerControl server(call.directory().master_keys(), call.cancel);
-  CO_TRY(const object::KeyServerStatus status, co_await server.status());
+  CO_TRY(const object::KeyServerStatus status, co_await key_server_of(call).status());
   json answer = {{"state", "none"},
                  {"keys", status.keys.size()},
                  {"unencrypted_keys", status.plain_keys()},
@@ -59,8 +62,7 @@ JsonTask show_key_server(const Call& call) {
 
 JsonTask show_with_token_warning(const Call& call) {
   CO_TRY(json answer, co_await show_key_server(call));
-  object::KeyServerControl server(call.directory().master_keys(), call.cancel);
-  const std::string warning = co_await server.renew_token();
+  const std::string warning = co_await key_server_of(call).renew_token();
   if (!warning.empty()) answer["token_warning"] = warning;
   co_return answer;
 }
@@ -70,22 +72,19 @@ JsonTask set_key_server(const Call& call) {
                                                     "role_id", "secret", "ca_pem", "allow_unreadable"}));
   CO_TRY(object::TransitSettings settings, transit_settings_of(body));
   CO_TRY(const bool allow_unreadable, flag_member(body, "allow_unreadable"));
-  object::KeyServerControl server(call.directory().master_keys(), call.cancel);
-  CO_TRY(co_await server.set(std::move(settings), allow_unreadable));
+  CO_TRY(co_await key_server_of(call).set(std::move(settings), allow_unreadable));
   co_return co_await show_with_token_warning(call);
 }
 
 JsonTask test_key_server(const Call& call) {
-  object::KeyServerControl server(call.directory().master_keys(), call.cancel);
-  CO_TRY(co_await server.test());
+  CO_TRY(co_await key_server_of(call).test());
   co_return co_await show_with_token_warning(call);
 }
 
 JsonTask rewrap_keys(const Call& call) {
   CO_TRY(const json body, parse_body(call.request, {"allow_unreadable"}));
   CO_TRY(const bool allow_unreadable, flag_member(body, "allow_unreadable"));
-  object::KeyServerControl server(call.directory().master_keys(), call.cancel);
-  CO_TRY(co_await server.rewrap(allow_unreadable));
+  CO_TRY(co_await key_server_of(call).rewrap(allow_unreadable));
   co_return co_await show_key_server(call);
 }
 
@@ -99,8 +98,7 @@ JsonTask remove_key_server(const Call& call) {
         "without a key server, the master keys are stored unencrypted on the devices; confirm that with "
         "--store-keys-unencrypted (store_keys_unencrypted in the API), or move them with cairn kms server set");
   }
-  object::KeyServerControl server(call.directory().master_keys(), call.cancel);
-  CO_TRY(co_await server.remove(allow_unreadable));
+  CO_TRY(co_await key_server_of(call).remove(allow_unreadable));
   co_return co_await show_key_server(call);
 }
 

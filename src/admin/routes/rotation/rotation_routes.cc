@@ -90,15 +90,14 @@ Task<Result<std::string>> find_s3_risk(const Call& call, std::string first_key) 
 Task<Result<bool>> replace_first_access_key(const Call& call, std::string name, int64_t now_unix_ns, json* answer) {
   CO_TRY(const auto revoked, co_await find_generated_keys(call.api.objects, std::move(name), call.within()));
   if (revoked.empty()) co_return false;
-  auto key = co_await call.api.objects.get_access_key(revoked.front(), call.within());
-  if (!key) co_return key.error();
-  key->access_key = random_access_key(call.secrets);
-  key->secret_key = random_secret_key(call.secrets);
-  key->created_unix_ns = now_unix_ns;
-  key->note = kReplacementKeyNote;
-  CO_TRY(co_await call.api.objects.put_access_key(*key, call.within()));
-  (*answer)["access_key"] = key->access_key;
-  (*answer)["secret_key"] = key->secret_key;
+  CO_TRY(auto key, co_await call.api.objects.get_access_key(revoked.front(), call.within()));
+  key.access_key = random_access_key(call.secrets);
+  key.secret_key = random_secret_key(call.secrets);
+  key.created_unix_ns = now_unix_ns;
+  key.note = kReplacementKeyNote;
+  CO_TRY(co_await call.api.objects.put_access_key(key, call.within()));
+  (*answer)["access_key"] = key.access_key;
+  (*answer)["secret_key"] = key.secret_key;
   for (const std::string& old : revoked) CO_TRY(co_await call.api.objects.remove_access_key(old, call.within()));
   co_return true;
 }

@@ -295,34 +295,30 @@ JsonTask update_volume(const Call& call) {
 }
 
 JsonTask show_volume(const Call& call) {
-  const std::string& name = call.name;
+  block::VolumeManager& volumes = call.api.node.volumes();
   // A missing device hides how much there is, and nothing else of the volume.
-  const auto mapped = co_await call.api.node.volumes().mapped_bytes(name, call.client_context());
-  const auto leader = co_await call.api.node.volumes().current_leader(name, call.cancel);
-  const block::Activities activities = co_await call.api.node.volumes().activity();
-  const block::Catalog& catalog = call.api.node.volumes().catalog();
-  auto volume = describe_volume(call.api.node.volumes(), name);
-  if (volume && leader) add_current_leader(*volume, *leader);
-  if (volume && mapped) (*volume)["mapped_bytes"] = *mapped;
-  if (volume) {
-    const block::VolumeRecord record = *block::find_volume(catalog, name);
-    const Id128 id = record.id;
-    (*volume)["last_loss"] = call.api.node.volumes().last_loss(record);
-    if ((*volume)["may_have_lost"] == true) add_shared_losses(*volume, call.api.node.volumes(), id);
-    const auto at = activities.volumes.find(id);
-    (*volume)["activity"] = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
-    if (activities.may_omit_hosts_of(id)) (*volume)["connected_incomplete"] = true;
-    json& connected = (*volume)["connected"] = json::array();
-    for (const auto& [target, number] : catalog.places_of(id))
-      add_sessions(connected, activities.sessions, target, number);
-    for (const block::DirectClient& client : call.api.node.volumes().direct_clients_of(id)) {
-      connected.push_back({{"host", client.host},
-                           {"address", client.socket},
-                           {"target", ""},
-                           {"gateway", 0},
-                           {"protocol", "vhost-user"},
-                           {"read_only", client.read_only}});
-    }
+  const auto mapped = co_await volumes.mapped_bytes(call.name, call.client_context());
+  const auto leader = co_await volumes.current_leader(call.name, call.cancel);
+  const block::Activities activities = co_await volumes.activity();
+  CO_TRY(const block::VolumeRecord record, block::find_volume(volumes.catalog(), call.name));
+  json volume = record_json(record, volumes);
+  if (leader) add_current_leader(volume, *leader);
+  if (mapped) volume["mapped_bytes"] = *mapped;
+  volume["last_loss"] = volumes.last_loss(record);
+  if (volume["may_have_lost"] == true) add_shared_losses(volume, volumes, record.id);
+  const auto at = activities.volumes.find(record.id);
+  volume["activity"] = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
+  if (activities.may_omit_hosts_of(record.id)) volume["connected_incomplete"] = true;
+  json& connected = volume["connected"] = json::array();
+  for (const auto& [target, number] : volumes.catalog().places_of(record.id))
+    add_sessions(connected, activities.sessions, target, number);
+  for (const block::DirectClient& client : volumes.direct_clients_of(record.id)) {
+    connected.push_back({{"host", client.host},
+                         {"address", client.socket},
+                         {"target", ""},
+                         {"gateway", 0},
+                         {"protocol", "vhost-user"},
+                         {"read_only", client.read_only}});
   }
   co_return volume;
 }
