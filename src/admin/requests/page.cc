@@ -107,9 +107,9 @@ bool Page::take(std::string_view name, std::string_view position) {
   return true;
 }
 
-nlohmann::json Page::answer(const char* member, nlohmann::json list) const {
+nlohmann::json Page::answer(const char* member) {
   nlohmann::json body = nlohmann::json::object();
-  body[member] = std::move(list);
+  body[member] = std::move(items_);
   if (requested_) {
     body["total"] = total_;
     body["next_cursor"] = more_ ? nlohmann::json(to_hex(std::as_bytes(std::span(last_)))) : nlohmann::json();

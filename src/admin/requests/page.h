@@ -1,9 +1,9 @@
 // Page: the part of a list that a request's query asks for, within its principal's scope.
 //
 //   for (const auto& [name, item] : all) {
-//     if (page.has_labels(item.labels) && page.take(name)) list.push_back(describe(item));
+//     if (page.has_labels(item.labels) && page.take(name)) page.add(describe(item));
 //   }
-//   return page.answer("items", list);
+//   return page.answer("items");
 //
 // A cursor is the position of the last item of a page, so it stays valid whatever is created or deleted.
 #pragma once
@@ -51,11 +51,15 @@ class Page {
     if (requested_) std::ranges::sort(items, std::less<>(), name);
   }
 
-  nlohmann::json answer(const char* member, nlohmann::json list) const;
+  // For an item that has been taken. Returns its place in the list.
+  nlohmann::json& add(nlohmann::json item) { return items_.emplace_back(std::move(item)); }
+  // Moves the added items into the response.
+  nlohmann::json answer(const char* member);
 
  private:
   Result<void> set(const std::string& name, const std::string& value);
 
+  nlohmann::json items_ = nlohmann::json::array();
   bool requested_ = false;
   std::string scope_;
   std::map<std::string, std::string, std::less<>> parameters_;

@@ -143,16 +143,15 @@ JsonTask store_access_key(const Call& call, const json& body, object::ObjectStor
 JsonTask page_of_keys(const Call& call, Page page, std::vector<object::ObjectStore::AccessKey> keys,
                       int64_t now_unix_ns) {
   CO_TRY(const auto uses, co_await identity::read_key_uses(call.api.client, call.client_context()));
-  json list = json::array();
   page.order(keys, &object::ObjectStore::AccessKey::access_key);
   for (const auto& key : keys) {
     if (!page.passes("user", key.user) || !page.take(key.access_key)) continue;
-    json& item = list.emplace_back(key_json(key));
+    json& item = page.add(key_json(key));
     const auto used = uses.find(key.access_key);
     item["last_used_unix_ns"] = used == uses.end() ? json() : json(used->second);
     item["expired"] = key.has_expired(now_unix_ns);
   }
-  co_return page.answer("keys", std::move(list));
+  co_return page.answer("keys");
 }
 
 std::vector<Route> access_key_routes() {

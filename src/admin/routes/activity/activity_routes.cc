@@ -38,16 +38,14 @@ JsonTask volume_activity(const Call& call) {
   const block::Activities activities = co_await call.api.node.volumes().activity();
   const block::Catalog& catalog = call.api.node.volumes().catalog();
   CO_TRY(const auto only, volume_filter(call.request, page, catalog));
-  json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
     if (only.value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
     const auto at = activities.volumes.find(volume.id);
     if ((at == activities.volumes.end() && !only) || !page.take(name)) continue;
-    json one = describe(at == activities.volumes.end() ? block::Activity{} : at->second);
+    json& one = page.add(describe(at == activities.volumes.end() ? block::Activity{} : at->second));
     one["name"] = name;
-    list.push_back(std::move(one));
   }
-  json answer = page.answer("volumes", std::move(list));
+  json answer = page.answer("volumes");
   answer["time_us"] = call.api.clock.now().ns / 1000;
   co_return answer;
 }

@@ -49,20 +49,19 @@ class ProtectionTally {
 
   json report(Page page) && {
     page.order(rows_, &Row::position);
-    json sources = json::array();
     for (const auto& [position, kind, state, copy] : rows_) {
       if (!page.take(copy.source.name, position)) continue;
-      sources.push_back({{"kind", kind},
-                         {"name", copy.source.name},
-                         {"state", state},
-                         {"remote", nullable_text(copy.remote)},
-                         {"schedules", copy.schedules},
-                         {"backup", nullable_text(copy.backup)},
-                         {"copy_unix_ns", nullable_time(copy.snapshot_unix_ns)},
-                         {"verified_unix_ns", nullable_time(copy.verified_unix_ns)},
-                         {"last_error", nullable_text(copy.last_error)}});
+      page.add({{"kind", kind},
+                {"name", copy.source.name},
+                {"state", state},
+                {"remote", nullable_text(copy.remote)},
+                {"schedules", copy.schedules},
+                {"backup", nullable_text(copy.backup)},
+                {"copy_unix_ns", nullable_time(copy.snapshot_unix_ns)},
+                {"verified_unix_ns", nullable_time(copy.verified_unix_ns)},
+                {"last_error", nullable_text(copy.last_error)}});
     }
-    json report = page.answer("sources", std::move(sources));
+    json report = page.answer("sources");
     report["summary"] = {{"total", total_},
                          {"unprotected", unprotected_},
                          {"overdue", overdue_},

@@ -29,13 +29,12 @@ json bucket_json(const object::BucketInfo& bucket) {
 JsonTask list_buckets(const Call& call) {
   CO_TRY(auto page, Page::parse(call.request, {"user", "pool"}));
   CO_TRY(auto buckets, co_await call.api.objects.list_buckets(call.within()));
-  json list = json::array();
   page.order(buckets, &object::BucketInfo::name);
   for (const auto& bucket : buckets) {
     if (page.passes("user", bucket.user) && page.passes("pool", bucket.pool) && page.take(bucket.name))
-      list.push_back(bucket_json(bucket));
+      page.add(bucket_json(bucket));
   }
-  co_return page.answer("buckets", std::move(list));
+  co_return page.answer("buckets");
 }
 
 JsonTask create_bucket(const Call& call) {

@@ -93,11 +93,10 @@ JsonTask list_client_keys(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(auto store, client_key_store(call));
   CO_TRY(const auto keys, co_await store.list());
-  json list = json::array();
   for (const client_keys::KeyRecord& key : keys) {
-    if (page.take(key.name)) list.push_back(client_key_json(call, key, store));
+    if (page.take(key.name)) page.add(client_key_json(call, key, store));
   }
-  co_return page.answer("client_keys", std::move(list));
+  co_return page.answer("client_keys");
 }
 
 JsonTask create_client_key(const Call& call) {

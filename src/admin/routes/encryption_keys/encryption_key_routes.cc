@@ -21,14 +21,14 @@ JsonTask list_encryption_keys(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const auto keys, co_await call.directory().master_keys().list(call.within()));
   CO_TRY(const auto catalog, co_await call.directory().catalog().read(call.client_context()));
-  nlohmann::json list = nlohmann::json::array();
   for (const object::MasterKey& key : keys) {
     // The key of SSE-S3 has no name, so that nobody can remove it.
     if (key.name.empty() || !page.take(key.name)) continue;
-    list.push_back({{"name", key.name}, {"created_unix_ns", key.created_unix_ns}, {"versions", key.versions.size()}});
-    if (!key.groups.empty()) list.back()["groups"] = catalog->group_names(key.groups);
+    json& item =
+        page.add({{"name", key.name}, {"created_unix_ns", key.created_unix_ns}, {"versions", key.versions.size()}});
+    if (!key.groups.empty()) item["groups"] = catalog->group_names(key.groups);
   }
-  co_return page.answer("keys", std::move(list));
+  co_return page.answer("keys");
 }
 
 JsonTask create_encryption_key(const Call& call) {

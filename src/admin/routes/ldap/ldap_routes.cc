@@ -55,13 +55,12 @@ Task<Result<identity::ProviderPtr>> find_directory(const Call& call) {
 JsonTask list_directories(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
-  json list = json::array();
   for (const auto& [name, provider] : catalog->providers()) {
     if (provider->kind != identity::ProviderKind::ldap || !page.take(name)) continue;
     CO_TRY(json shown, ldap_directory_json(*provider));
-    list.push_back(std::move(shown));
+    page.add(std::move(shown));
   }
-  co_return page.answer("directories", std::move(list));
+  co_return page.answer("directories");
 }
 
 JsonTask show_directory(const Call& call) {

@@ -84,13 +84,12 @@ Result<identity::Trust> parse_trust(const json& body, const identity::Catalog& c
 JsonTask list_providers(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
-  json list = json::array();
   for (const auto& [name, provider] : catalog->providers()) {
     if (provider->kind != kOidcKind || !page.take(name)) continue;
     CO_TRY(json one, oidc_provider_json(*provider));
-    list.push_back(std::move(one));
+    page.add(std::move(one));
   }
-  co_return page.answer("providers", std::move(list));
+  co_return page.answer("providers");
 }
 
 JsonTask show_provider(const Call& call) {

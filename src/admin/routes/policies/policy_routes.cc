@@ -56,11 +56,10 @@ JsonTask list_policies(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
   auto groups = groups_by_policy(*catalog);
-  json list = json::array();
   for (const auto& [name, policy] : catalog->policies()) {
-    if (page.take(name)) list.push_back(named_policy_json(policy, groups[policy.id]));
+    if (page.take(name)) page.add(named_policy_json(policy, groups[policy.id]));
   }
-  co_return page.answer("policies", std::move(list));
+  co_return page.answer("policies");
 }
 
 JsonTask show_policy(const Call& call) {

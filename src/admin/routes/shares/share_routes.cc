@@ -183,12 +183,11 @@ JsonTask list_shares(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(smb::Shares all, co_await ShareStore(call).catalog().read());
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
-  json list = json::array();
   page.order(all.shares, &smb::Share::name);
   for (const smb::Share& share : all.shares) {
-    if (page.take(share.name)) list.push_back(share_json(all, share, *catalog));
+    if (page.take(share.name)) page.add(share_json(all, share, *catalog));
   }
-  json answer = page.answer("shares", std::move(list));
+  json answer = page.answer("shares");
   answer["smb"] = smb_status_json(call.api.node);
   co_return answer;
 }

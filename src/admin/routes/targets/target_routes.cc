@@ -226,11 +226,10 @@ JsonTask list_targets(const Call& call) {
   CO_TRY(auto page, Page::parse(call.request, {"label", "brief"}));
   CO_TRY(const auto is_brief, page.flag("brief"));
   const block::Catalog& catalog = call.api.node.volumes().catalog();
-  json list = json::array();
   for (const auto& [name, target] : catalog.targets) {
-    if (page.has_labels(target.labels) && page.take(name)) list.push_back(target_json(target, catalog, is_brief));
+    if (page.has_labels(target.labels) && page.take(name)) page.add(target_json(target, catalog, is_brief));
   }
-  co_return page.answer("targets", std::move(list));
+  co_return page.answer("targets");
 }
 
 JsonTask create_target(const Call& call) {

@@ -75,11 +75,10 @@ json token_json(const Call& call, const TokenRecord& token) {
 JsonTask list_tokens(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const auto tokens, co_await tokens_of(call).list());
-  json list = json::array();
   for (const TokenRecord& token : tokens) {
-    if (page.take(token.principal.name)) list.push_back(token_json(call, token));
+    if (page.take(token.principal.name)) page.add(token_json(call, token));
   }
-  co_return page.answer("tokens", std::move(list));
+  co_return page.answer("tokens");
 }
 
 JsonTask create_token(const Call& call) {

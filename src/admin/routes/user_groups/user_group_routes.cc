@@ -62,11 +62,10 @@ Result<std::string> linked_group_id(const json& body, const identity::Catalog& c
 JsonTask list_groups(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const identity::CatalogPtr catalog, co_await read_identity_catalog(call));
-  json list = json::array();
   for (const auto& [name, group] : catalog->groups()) {
-    if (page.take(name)) list.push_back(user_group_json(group, *catalog));
+    if (page.take(name)) page.add(user_group_json(group, *catalog));
   }
-  co_return page.answer("groups", std::move(list));
+  co_return page.answer("groups");
 }
 
 JsonTask show_group(const Call& call) {

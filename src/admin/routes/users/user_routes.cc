@@ -193,14 +193,13 @@ JsonTask list_users(const Call& call) {
   }
   CO_TRY(const auto buckets, co_await call.api.objects.list_buckets(call.within()));
   const object::CallContext counting = call.within(kUsageTimeout);
-  json list = json::array();
   page.order(users, &User::name);
   for (const User& user : users) {
     if (!page.take(user.name)) continue;
-    list.push_back(co_await user_with_usage(call.api.objects, user, buckets, counting));
-    if (catalog->rights_of(user.groups, user.policies).policies) list.back()["has_named_policies"] = true;
+    json& item = page.add(co_await user_with_usage(call.api.objects, user, buckets, counting));
+    if (catalog->rights_of(user.groups, user.policies).policies) item["has_named_policies"] = true;
   }
-  co_return page.answer("users", std::move(list));
+  co_return page.answer("users");
 }
 
 JsonTask show_user(const Call& call) {

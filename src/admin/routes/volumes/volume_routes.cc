@@ -244,14 +244,13 @@ JsonTask list_volumes(const Call& call) {
   const block::VolumeManager& volumes = call.api.node.volumes();
   const std::optional<std::string_view> target = page.filter("target");
   const auto is_target = [&](const auto& place) { return place.first == target; };
-  json list = json::array();
   for (const auto& [name, volume] : volumes.catalog().volumes) {
     if (block::is_staged(volume)) continue;
     if (!page.has_labels(volume.labels) || !page.passes("pool", volumes.pool_of(volume))) continue;
     if (target && std::ranges::none_of(volumes.catalog().places_of(volume.id), is_target)) continue;
-    if (page.take(name)) list.push_back(record_json(volume, volumes));
+    if (page.take(name)) page.add(record_json(volume, volumes));
   }
-  co_return page.answer("volumes", std::move(list));
+  co_return page.answer("volumes");
 }
 
 JsonTask create_volume(const Call& call) {
@@ -379,16 +378,15 @@ JsonTask list_snapshots(const Call& call) {
   CO_TRY(auto page, Page::parse(call.request, {"label", "volume"}, Page::OtherQuery::check));
   const block::Catalog& catalog = call.api.node.volumes().catalog();
   CO_TRY(const auto only, volume_filter(call.request, page, catalog));
-  json list = json::array();
   for (const auto& [name, volume] : catalog.volumes) {
     if (only.value_or(volume.id) != volume.id || block::is_staged(volume)) continue;
     for (const auto* snapshot : catalog.snapshots_of(volume.id)) {
       // A space sorts before all characters of a name, and '@' does not.
       if (page.has_labels(snapshot->labels) && page.take(name + "@" + snapshot->name, name + " " + snapshot->name))
-        list.push_back(record_json(name, *snapshot));
+        page.add(record_json(name, *snapshot));
     }
   }
-  co_return page.answer("snapshots", std::move(list));
+  co_return page.answer("snapshots");
 }
 
 JsonTask create_snapshots(const Call& call) {

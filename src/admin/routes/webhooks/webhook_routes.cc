@@ -43,13 +43,12 @@ Result<void> check_webhook_url(std::string_view url) {
 JsonTask list_webhooks(const Call& call) {
   CO_TRY(Page page, Page::parse(call.request));
   CO_TRY(const auto webhooks, co_await call.directory().list_webhooks(call.within()));
-  json list = json::array();
   for (const object::Secret& webhook : webhooks) {
     if (!page.take(webhook.name)) continue;
-    list.push_back(webhook_json(webhook));
-    list.back()["created_unix_ns"] = webhook.created_unix_ns;
+    json& item = page.add(webhook_json(webhook));
+    item["created_unix_ns"] = webhook.created_unix_ns;
   }
-  co_return page.answer("webhooks", std::move(list));
+  co_return page.answer("webhooks");
 }
 
 JsonTask create_webhook(const Call& call) {
