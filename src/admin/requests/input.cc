@@ -116,6 +116,18 @@ Result<std::optional<bool>> optional_flag_member(const nlohmann::json& body, con
   return has_member(body, name) ? std::optional(flag) : std::nullopt;
 }
 
+Result<void> revise_text(std::string& value, const nlohmann::json& body, const char* name, size_t limit) {
+  if (!has_member(body, name)) return {};
+  TRY(value, text_member(body, name, limit));
+  return {};
+}
+
+Result<void> revise_flag(bool& value, const nlohmann::json& body, const char* name) {
+  TRY(const auto flag, optional_flag_member(body, name));
+  value = flag.value_or(value);
+  return {};
+}
+
 Result<bool> flag_parameter(const Request& request, std::string_view name) {
   if (request.query.empty()) return false;
   // Python writes True and False.

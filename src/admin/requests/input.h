@@ -36,6 +36,10 @@ Result<Duration> validity_member(const nlohmann::json& body, uint64_t missing_se
 // false when missing.
 Result<bool> flag_member(const nlohmann::json& body, const char* name);
 Result<std::optional<bool>> optional_flag_member(const nlohmann::json& body, const char* name);
+// These leave `value` as it is if the member is missing.
+Result<void> revise_text(std::string& value, const nlohmann::json& body, const char* name, size_t limit);
+Result<void> revise_flag(bool& value, const nlohmann::json& body, const char* name);
+
 // "true"/"1" or absent for the one query parameter `name`; everything else is invalid_argument.
 Result<bool> flag_parameter(const Request& request, std::string_view name);
 // Whether `text` has only ASCII letters, digits and characters of `others`.

@@ -101,4 +101,20 @@ Task<Result<std::vector<std::string>>> users_with(const Call& call, identity::Id
   co_return names;
 }
 
+void set_provider_disabled(const Call& call, identity::Provider& provider, std::optional<bool> disabled) {
+  provider.disabled = disabled.value_or(provider.disabled);
+  if (!provider.disabled) return;
+  provider.reset_keys(call.secrets);
+  ++provider.disable_count;
+}
+
+JsonTask remove_named_provider(const Call& call, identity::ProviderKind kind) {
+  const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
+    TRY(catalog.find_provider(call.name, kind));
+    return identity::Changes{.removed_provider = call.name};
+  };
+  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
+  co_return json{{"deleted", call.name}};
+}
+
 }  // namespace cairn::admin

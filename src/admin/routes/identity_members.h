@@ -42,5 +42,9 @@ nlohmann::json trusts_json(const object::User& user, const identity::Catalog& ca
 // The names of the users that have `id` in this list.
 Task<Result<std::vector<std::string>>> users_with(const Call& call, identity::Ids object::User::* list,
                                                   identity::Id id);
+// A disabled provider gets new keys, so that enabling it again does not bring its sessions back. None: as it is.
+void set_provider_disabled(const Call& call, identity::Provider& provider, std::optional<bool> disabled);
+// Of the provider that the request's path names.
+JsonTask remove_named_provider(const Call& call, identity::ProviderKind kind);
 
 }  // namespace cairn::admin

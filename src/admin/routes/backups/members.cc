@@ -43,18 +43,6 @@ Error error_of_remote(const std::string& remote, const Error& error) {
                                        remote)};
 }
 
-Result<void> revise_text(std::string& value, const json& body, const char* name, size_t limit) {
-  if (!has_member(body, name)) return {};
-  TRY(value, text_member(body, name, limit));
-  return {};
-}
-
-Result<void> revise_flag(bool& value, const json& body, const char* name) {
-  TRY(const auto flag, optional_flag_member(body, name));
-  value = flag.value_or(value);
-  return {};
-}
-
 Result<void> revise_list(std::vector<std::string>& values, const json& body, const char* name, size_t limit) {
   if (!has_member(body, name)) return {};
   const json& list = body[name];

@@ -19,8 +19,6 @@ Result<void> require_backups(const backup::BackupManager* manager);
 Error error_of_remote(const std::string& remote, const Error& error);
 
 // A missing member leaves the value as it is.
-Result<void> revise_text(std::string& value, const nlohmann::json& body, const char* name, size_t limit);
-Result<void> revise_flag(bool& value, const nlohmann::json& body, const char* name);
 Result<void> revise_list(std::vector<std::string>& values, const nlohmann::json& body, const char* name, size_t limit);
 Result<void> revise_selection(backup::Selection& selection, const nlohmann::json& body);
 

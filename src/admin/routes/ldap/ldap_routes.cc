@@ -110,11 +110,7 @@ JsonTask update_directory(const Call& call) {
       return Error(Errc::condition_failed, "the directory has been changed in the meantime; try again");
     after = *current;
     after.settings = encoded;
-    after.disabled = disabled.value_or(after.disabled);
-    if (after.disabled) {
-      after.reset_keys(call.secrets);
-      ++after.disable_count;
-    }
+    set_provider_disabled(call, after, disabled);
     return identity::Changes{.providers = {after}};
   };
   CO_TRY(co_await call.directory().catalog().change(replace, call.client_context()));
@@ -128,12 +124,7 @@ JsonTask delete_directory(const Call& call) {
   if (domain && domain->provider == provider->id)
     co_return Error(Errc::condition_failed,
                     "SMB is a member of this directory's domain; run 'cairn domain leave' first");
-  const auto drop = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
-    TRY(catalog.find_provider(call.name, identity::ProviderKind::ldap));
-    return identity::Changes{.removed_provider = call.name};
-  };
-  CO_TRY(co_await call.directory().catalog().change(drop, call.client_context()));
-  co_return json{{"deleted", call.name}};
+  co_return co_await remove_named_provider(call, identity::ProviderKind::ldap);
 }
 
 JsonTask test_directory(const Call& call) {

@@ -165,12 +165,7 @@ JsonTask update_provider(const Call& call) {
     TRY(const identity::ProviderPtr stored, catalog.find_provider(call.name, kOidcKind));
     provider = *stored;
     TRY(apply_oidc_settings(body, catalog, provider));
-    provider.disabled = disabled.value_or(provider.disabled);
-    // Enabling it again must not bring its sessions back.
-    if (provider.disabled) {
-      provider.reset_keys(call.secrets);
-      ++provider.disable_count;
-    }
+    set_provider_disabled(call, provider, disabled);
     return identity::Changes{.providers = {provider}};
   };
   CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
@@ -193,12 +188,7 @@ JsonTask delete_provider(const Call& call) {
                     "'cairn oidc update {0}', or run 'cairn oidc disable {0}' first",
                     call.name));
   }
-  const auto edit = [&](const identity::Catalog& catalog) -> Result<identity::Changes> {
-    TRY(catalog.find_provider(call.name, kOidcKind));
-    return identity::Changes{.removed_provider = call.name};
-  };
-  CO_TRY(co_await call.directory().catalog().change(edit, call.client_context()));
-  co_return json{{"deleted", call.name}};
+  co_return co_await remove_named_provider(call, kOidcKind);
 }
 
 JsonTask test_oidc_provider(const Call& call) {

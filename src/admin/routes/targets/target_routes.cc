@@ -123,9 +123,7 @@ Result<json> respond_to_removal(const Result<void>& removed, bool idempotent, co
 using TargetSettings = block::VolumeManager::TargetSettings;
 
 Result<TargetSettings> change_settings(TargetSettings settings, const json& body) {
-  if (has_member(body, "closed")) {
-    TRY(settings.closed, flag_member(body, "closed"));
-  }
+  TRY(revise_flag(settings.closed, body, "closed"));
   TRY(settings.labels, revise_labels(settings.labels, body));
   return settings;
 }

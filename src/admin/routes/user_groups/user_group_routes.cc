@@ -42,9 +42,7 @@ Result<void> apply_group_settings(const json& body, identity::Group& group) {
   TRY(group.role, group_role_member(body, group.role));
   TRY(const uint64_t gid, number_member(body, "gid", group.gid));
   TRY(group.gid, smb::checked_gid(gid));
-  if (!has_member(body, "description")) return {};
-  TRY(group.description, text_member(body, "description", kMaxGroupDescriptionBytes));
-  return {};
+  return revise_text(group.description, body, "description", kMaxGroupDescriptionBytes);
 }
 
 // Empty for a local group.
