@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/printable.h"
+#include "base/typed_text.h"
 #include "remote/http/responses.h"
 #include "remote/http/text.h"
 

@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "base/digest.h"
 #include "base/printable.h"
+#include "base/typed_text.h"
 #include "remote/http/responses.h"
 #include "remote/http/text.h"
 #include "system/uri.h"

@@ -11,6 +11,7 @@
 
 #include "base/decimal.h"
 #include "base/iso8601.h"
+#include "base/typed_text.h"
 #include "remote/http/text.h"
 #include "system/uri.h"
 
