@@ -1,6 +1,8 @@
 // What the commands are and do. Each file of commands_*.cc adds its own to the command line.
 #pragma once
 
+#include <fmt/format.h>
+
 #include <CLI/CLI.hpp>
 #include <expected>
 #include <functional>
@@ -12,8 +14,6 @@
 #include "cli/admin_client.h"
 #include "cli/outcome.h"
 #include "cli/output.h"
-
-#include <fmt/format.h>
 
 namespace cairn::cli {
 

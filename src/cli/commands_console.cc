@@ -61,9 +61,8 @@ std::string render_saved_bundle(const json& answer, const Style& style) {
                                 format_size(number_of(answer, "bytes")), number_of(answer, "nodes"),
                                 number_of(answer, "nodes") + list_of(answer, "silent").size());
   for (const json& node : list_of(answer, "silent")) {
-    out += style(Tone::warning, fmt::format("node {} is missing: {}", text_of(node, "node_name"),
-                                            text_of(part_of(node, "error"), "message"))) +
-           "\n";
+    out += style.line(Tone::warning, fmt::format("node {} is missing: {}", text_of(node, "node_name"),
+                                                 text_of(part_of(node, "error"), "message")));
   }
   return out + "It has no secrets and no stored data, but it has names and addresses.\n";
 }

@@ -61,7 +61,7 @@ std::string store_note(const json& device, const Style& style) {
   const std::string location = text_of(store, "location");
   const std::string path = text_of(device, "path");
   if (const std::string problem = text_of(store, "problem"); !problem.empty()) {
-    return style(Tone::warning, fmt::format("{}: {}", path, problem)) + "\n";
+    return style.line(Tone::warning, fmt::format("{}: {}", path, problem));
   }
   if (location != "moving") return "";
   const uint64_t total = number_of(store, "total_bytes");
@@ -114,7 +114,7 @@ std::string render_added(const json& answer, const Style& style) {
   std::string out = fmt::format("added device {} with {} shards; groups are being rebalanced to it\n",
                                 text_of(answer, "id"), number_of(answer, "shards"));
   if (const std::string warning = text_of(answer, "warning"); !warning.empty()) {
-    out += style(Tone::warning, "warning  " + warning) + "\n";
+    out += style.line(Tone::warning, "warning  " + warning);
   }
   return out;
 }
@@ -230,7 +230,7 @@ std::string render_devices(const json& answer, const Style& style) {
       std::vector<Table::Cell> row = {{path, Tone::strong}, {id, Tone::faint}, {state, Tone::bad}};
       row.resize(table.column_count(), Table::Cell("-"));
       table.add(std::move(row));
-      notes += style(Tone::bad, fmt::format("device {}: {}", id, text_of(device, "health"))) + "\n";
+      notes += style.line(Tone::bad, fmt::format("device {}: {}", id, text_of(device, "health")));
       continue;
     }
     table.add({{path, Tone::strong},
@@ -248,20 +248,19 @@ std::string render_devices(const json& answer, const Style& style) {
       notes += fmt::format("{}  {}\n", path, progress_line(device, 0));
     notes += store_note(device, style);
     if (any_encrypted && device.contains("encrypted") && !is_set(device, "encrypted"))
-      notes += style(Tone::warning, path + " is not encrypted") + "\n";
+      notes += style.line(Tone::warning, path + " is not encrypted");
     if (state == "missing") {
-      notes += style(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to replace it: "
-                                            "cairn device add PATH, then cairn device remove {}",
-                                            path, text_of(device, "health"), id)) +
-               "\n";
+      notes += style.line(Tone::bad, fmt::format("{} is missing: {}. It is used again when it returns; to replace it: "
+                                                 "cairn device add PATH, then cairn device remove {}",
+                                                 path, text_of(device, "health"), id));
     }
     if (state == "failed")
-      notes += style(Tone::bad, fmt::format("{} has failed: {}", path, text_of(device, "health"))) + "\n";
+      notes += style.line(Tone::bad, fmt::format("{} has failed: {}", path, text_of(device, "health")));
     if (const auto slow = text_of(device, "slow"); !slow.empty()) {
-      notes += style(Tone::warning, fmt::format("{} is slow: {}", path, slow)) + "\n";
+      notes += style.line(Tone::warning, fmt::format("{} is slow: {}", path, slow));
     }
     if (const auto problem = text_of(drain, "problem"); !problem.empty()) {
-      notes += style(Tone::bad, fmt::format("draining {} is stalled: {}", path, problem)) + "\n";
+      notes += style.line(Tone::bad, fmt::format("draining {} is stalled: {}", path, problem));
     }
   }
   return table.render(style) + (notes.empty() ? "" : "\n" + notes) + render_hardware(list_of(answer, "devices"), style);
@@ -272,8 +271,8 @@ std::string render_device_check(const json& answer, const Style& style) {
       fmt::format("{}\nread           {}\nflushed write  {}\nslowest        {}\n",
                   style(Tone::strong, text_of(answer, "path")), time_text(real_of(answer, "read_us")),
                   time_text(real_of(answer, "flushed_write_us")), time_text(real_of(answer, "slowest_us")));
-  for (const std::string& problem : texts_of(answer, "problems")) out += style(Tone::bad, "problem  " + problem) + "\n";
-  return out + (list_of(answer, "problems").empty() ? style(Tone::good, "no problems found") + "\n" : "");
+  for (const std::string& problem : texts_of(answer, "problems")) out += style.line(Tone::bad, "problem  " + problem);
+  return out + (list_of(answer, "problems").empty() ? style.line(Tone::good, "no problems found") : "");
 }
 
 void add_device_commands(CLI::App& app, Action& chosen) {

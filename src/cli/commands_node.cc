@@ -71,10 +71,10 @@ std::string render_status(const json& answer, const Style& style) {
   out += disk_encryption_line(answer);
   if (const std::string smb = text_of(part_of(answer, "smb"), "state"); !smb.empty() && smb != "idle" && smb != "off")
     out += fmt::format("smb      {}\n", smb);
-  for (const std::string& problem : texts_of(answer, "problems")) out += style(Tone::bad, "problem  " + problem) + "\n";
+  for (const std::string& problem : texts_of(answer, "problems")) out += style.line(Tone::bad, "problem  " + problem);
   for (const std::string& warning : texts_of(answer, "warnings"))
-    out += style(Tone::warning, "warning  " + warning) + "\n";
-  for (const std::string& advice : texts_of(answer, "advice")) out += style(Tone::warning, "advice   " + advice) + "\n";
+    out += style.line(Tone::warning, "warning  " + warning);
+  for (const std::string& advice : texts_of(answer, "advice")) out += style.line(Tone::warning, "advice   " + advice);
   out += '\n';
   for (const auto& pool : list_of(answer, "pools")) {
     const uint64_t used = number_of(pool, "used_bytes");
@@ -127,7 +127,7 @@ std::string render_orphans(const json& answer, const Style& style) {
                                 number_of(answer, "queued"), number_of(answer, "in_flight"),
                                 style(orphans == 0 ? Tone::good : Tone::warning, std::to_string(orphans)));
   for (const std::string& pool : texts_of(answer, "skipped_pools")) {
-    out += style(Tone::warning, fmt::format("pool {} has unavailable groups, and was not fully checked", pool)) + "\n";
+    out += style.line(Tone::warning, fmt::format("pool {} has unavailable groups, and was not fully checked", pool));
   }
   for (const std::string& example : texts_of(answer, "examples")) out += "  " + example + "\n";
   if (const json& others = part_of(answer, "volumes_and_files"); number_of(others, "chunks") > 0) {
@@ -158,7 +158,7 @@ std::string render_lost_files(const json& files, const Style& style) {
         "  of corrupt pages, on a disk that was removed: cairn device salvage PATH\n";
   }
   for (const std::string& name : texts_of(files, "unchecked_file_systems"))
-    out += style(Tone::bad, fmt::format("file system {} is unavailable or lost", name)) + "\n";
+    out += style.line(Tone::bad, fmt::format("file system {} is unavailable or lost", name));
   return out;
 }
 
@@ -200,7 +200,7 @@ std::string render_lost(const json& answer, const Style& style) {
   }
   out += render_lost_files(part_of(answer, "files"), style);
   if (!answer.contains("volumes")) {
-    out += style(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes") + "\n";
+    out += style.line(Tone::warning, "the volume catalog is not loaded yet: run this again to check the volumes");
   }
   const std::vector<std::string> unavailable = texts_of(answer, "unavailable_volumes");
   for (const std::string& volume : texts_of(answer, "volumes")) {

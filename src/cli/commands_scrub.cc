@@ -107,8 +107,8 @@ std::string scrub_failure(const json& answer) {
 std::string render_scrubs(const json& answer, const Style& style) {
   std::string out;
   for (const json& node : list_of(answer, "nodes")) {
-    out += (out.empty() ? "" : "\n") + style(Tone::strong, "node " + text_of(node, "node")) + "\n";
-    out += node.contains("error") ? style(Tone::bad, text_of(node, "error")) + "\n" : render_scrub(node, style);
+    out += (out.empty() ? "" : "\n") + style.line(Tone::strong, "node " + text_of(node, "node"));
+    out += node.contains("error") ? style.line(Tone::bad, text_of(node, "error")) : render_scrub(node, style);
   }
   return out;
 }
@@ -152,8 +152,8 @@ std::string render_scrub(const json& answer, const Style& style) {
     out += fmt::format("metadata   {} verified\n", format_size(number_of(answer, "metadata_bytes")));
   }
   if (const uint64_t wrong = number_of(answer, "parity_mismatches"); wrong > 0) {
-    out += "parity     " + style(Tone::bad, fmt::format("{} or more fragments do not match; see cairn health", wrong)) +
-           "\n";
+    out += "parity     " +
+           style.line(Tone::bad, fmt::format("{} or more fragments do not match; see cairn health", wrong));
   }
   for (const std::string& file : texts_of(answer, "damaged_metadata")) out += fmt::format("metadata   {}\n", file);
   const json& chunks = list_of(answer, "damaged");

@@ -102,10 +102,9 @@ Printed roll_back(const Session& session, const std::string& text) {
                        format_size(number_of(volume, "bytes")));
   }
   return out +
-         session.style(Tone::warning,
-                       "A host that kept the volume mounted has stale data in its cache: unmount it there before "
-                       "anything is written, then mount it again") +
-         "\n";
+         session.style.line(Tone::warning,
+                            "A host that kept the volume mounted has stale data in its cache: unmount it there before "
+                            "anything is written, then mount it again");
 }
 
 }  // namespace

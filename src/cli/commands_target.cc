@@ -48,11 +48,11 @@ std::string render_target(const json& target, const Style& style) {
                        is_set(host, "has_target_secret") ? ", target secret" : "");
   }
   for (const auto& open : list_of(target, "open_elsewhere")) {
-    out += style(Tone::warning,
-                 fmt::format("warning  volume {0} is still reachable through target {1}, which has no access list: "
-                             "cairn target detach {1} {0}",
-                             text_of(open, "volume"), text_of(open, "target"))) +
-           "\n";
+    out +=
+        style.line(Tone::warning,
+                   fmt::format("warning  volume {0} is still reachable through target {1}, which has no access list: "
+                               "cairn target detach {1} {0}",
+                               text_of(open, "volume"), text_of(open, "target")));
   }
   return out;
 }

@@ -17,6 +17,7 @@ class Style {
   static Style for_standard_output();
 
   std::string operator()(Tone tone, std::string_view text) const;
+  std::string line(Tone tone, std::string_view text) const { return (*this)(tone, text) + "\n"; }
 
  private:
   bool colours_;
@@ -44,6 +45,10 @@ class Table {
   size_t column_count() const { return columns_.size(); }
   void add(std::vector<Cell> row);
   std::string render(const Style& style) const;
+  // Without rows, `fallback` is shown instead.
+  std::string render_or(const char* fallback, const Style& style) const {
+    return rows_.empty() ? fallback : render(style);
+  }
 
  private:
   std::vector<Column> columns_;

@@ -116,7 +116,7 @@ Printed show_job(Session& session, const AdminClient::Answer& job) {
   const json& error = part_of(*job, "error");
   Printed text = show(session, job, &render_backup_job);
   if (!session.json && !error.empty())
-    *text += session.style(Tone::bad, text_or(error, "message", text_of(error, "code").c_str())) + "\n";
+    *text += session.style.line(Tone::bad, text_or(error, "message", text_of(error, "code").c_str()));
   return text;
 }
 

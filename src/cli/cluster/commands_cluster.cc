@@ -210,7 +210,7 @@ std::string render_health(const json& answer, const Style& style) {
   out += tolerance_lines(answer, style);
   out += format_note(part_of(answer, "format"));
   for (const auto& problem : list_of(answer, "problems")) {
-    out += "\n" + style(Tone::strong, text_of(problem, "what")) + "\n";
+    out += "\n" + style.line(Tone::strong, text_of(problem, "what"));
     if (const uint64_t since = number_of(problem, "since_seconds"); since > 0) {
       out += fmt::format("  since  {} ago\n", seconds_text(since));
     }

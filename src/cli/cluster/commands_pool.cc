@@ -184,7 +184,7 @@ std::string tolerance_lines(const json& answer, const Style& style) {
                        : limit == "system_group" ? ", limited by the names in pool default"
                                                  : "");
   }
-  for (const std::string& advice : texts_of(answer, "advice")) out += style(Tone::warning, "advice   " + advice) + "\n";
+  for (const std::string& advice : texts_of(answer, "advice")) out += style.line(Tone::warning, "advice   " + advice);
   return out;
 }
 

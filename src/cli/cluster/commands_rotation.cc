@@ -31,12 +31,11 @@ std::string render_rotated(const json& answer, const Style& style) {
       fmt::format("Replaced: {}.\nThe new admin token is in the file admin_token in each node's data directory.\n\n{}",
                   rotation_list(answer, "replaced"), kept.render(style));
   if (const std::string failed = rotation_list(answer, "failed"); !failed.empty())
-    out += "\n" + style(Tone::warning, "Run this again, because it failed to replace " + failed) + "\n";
+    out += "\n" + style.line(Tone::warning, "Run this again, because it failed to replace " + failed);
   if (is_set(answer, "continued")) {
-    out += "\n" +
-           style(Tone::warning,
-                 "This finished an earlier rotation. If anything has leaked since that began, rotate again.") +
-           "\n";
+    out +=
+        "\n" + style.line(Tone::warning,
+                          "This finished an earlier rotation. If anything has leaked since that began, rotate again.");
   }
   if (answer.contains("secret_key")) {
     out += fmt::format("\nIn place of the first access key (shown only once):\naccess key  {}\nsecret key  {}\n",

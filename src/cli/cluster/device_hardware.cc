@@ -33,7 +33,7 @@ std::string render_hardware(const nlohmann::json& devices, const Style& style) {
                figure("wear_percent", "%"),
                figure("temperature_celsius", "°C")});
     for (const std::string& finding : texts_of(disk, "findings"))
-      notes += style(tone, fmt::format("{}: {}", path, finding)) + "\n";
+      notes += style.line(tone, fmt::format("{}: {}", path, finding));
     if (const uint64_t unit = number_of(disk, "write_unit_bytes"); unit > 4 * kKiB)
       notes +=
           fmt::format("{} has a write unit of {}, which amplifies smaller writes\n", path, format_size_exact(unit));

@@ -71,14 +71,14 @@ std::string render_salvage(const json& status, const Style& style) {
     text += fmt::format("repaired {} corrupt pages of replicated pools\n", pages);
   const uint64_t unreadable = number_of(status, "unreadable");
   if (is_set(status, "parity_mismatch")) {
-    text += style(Tone::warning,
-                  "keep this disk while cairn health reports a parity mismatch: its fragments may be the right ones") +
-            "\n";
+    text +=
+        style.line(Tone::warning,
+                   "keep this disk while cairn health reports a parity mismatch: its fragments may be the right ones");
     if (unreadable == 0) return text;
   }
   if (unreadable == 0) return text + "coded pools need nothing else from it\n";
-  return text + style(Tone::warning, fmt::format("{} more are needed, and corrupt; see cairn check lost", unreadable)) +
-         "\n";
+  return text +
+         style.line(Tone::warning, fmt::format("{} more are needed, and corrupt; see cairn check lost", unreadable));
 }
 
 std::expected<void, Failure> salvage_before_format(const Session& session, const std::string& node,

@@ -26,7 +26,7 @@ std::string render_encrypted_device(const json& answer, const Style& style) {
         text_of(answer, "device"), text_of(answer, "path"), style(Tone::strong, text_of(answer, "recovery_key")));
   }
   for (const json& warning : list_of(answer, "warnings"))
-    out += style(Tone::warning, "warning  " + warning.get<std::string>()) + "\n";
+    out += style.line(Tone::warning, "warning  " + warning.get<std::string>());
   return out;
 }
 

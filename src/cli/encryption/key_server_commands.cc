@@ -23,18 +23,16 @@ std::string render_key_server(const json& answer, const Style& style) {
   }
   out += fmt::format("master keys  {}, of which {} are stored unencrypted\n", number_of(answer, "keys"),
                      number_of(answer, "unencrypted_keys"));
-  if (state == "unfinished") out += style(Tone::warning, "a change is unfinished: cairn kms server rewrap") + "\n";
+  if (state == "unfinished") out += style.line(Tone::warning, "a change is unfinished: cairn kms server rewrap");
   if (state == "removing")
     out +=
-        style(Tone::warning, "the removal is unfinished: run it again, or undo it with cairn kms server rewrap") + "\n";
+        style.line(Tone::warning, "the removal is unfinished: run it again, or undo it with cairn kms server rewrap");
   if (const uint64_t count = number_of(answer, "unreadable_keys"); count > 0) {
-    out += style(Tone::bad,
-                 fmt::format("{} keys have versions that are unreadable until their key server is set again", count)) +
-           "\n";
+    out += style.line(
+        Tone::bad, fmt::format("{} keys have versions that are unreadable until their key server is set again", count));
   }
   if (answer.contains("token_warning"))
-    out +=
-        style(Tone::warning, text_of(answer, "token_warning") + "; set an AppRole or a periodic orphan token") + "\n";
+    out += style.line(Tone::warning, text_of(answer, "token_warning") + "; set an AppRole or a periodic orphan token");
   return out;
 }
 

@@ -26,7 +26,7 @@ struct PasswordOptions {
 std::string smb_state_note(const json& answer, const Style& style) {
   const json& smb = part_of(answer, "smb");
   const std::string state = text_of(smb, "state");
-  if (state == "failed") return style(Tone::bad, "SMB has failed on this node: " + text_of(smb, "problem")) + "\n";
+  if (state == "failed") return style.line(Tone::bad, "SMB has failed on this node: " + text_of(smb, "problem"));
   if (state == "starting") return "Samba is still starting on this node; 'cairn status' shows when it serves.\n";
   return state == "off" ? "This node serves no SMB, because smb.server is off.\n" : "";
 }
