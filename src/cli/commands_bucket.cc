@@ -57,7 +57,6 @@ std::string bucket_removal_question(const Session& session, const std::string& n
 }  // namespace
 
 std::string render_buckets(const json& answer, const Style& style) {
-  if (list_of(answer, "buckets").empty()) return "no buckets; create one with: cairn bucket create NAME\n";
   Table table({"BUCKET", "CREATED", "OWNER", "POOL"});
   for (const auto& bucket : list_of(answer, "buckets")) {
     table.add({{text_of(bucket, "name"), Tone::strong},
@@ -65,7 +64,7 @@ std::string render_buckets(const json& answer, const Style& style) {
                text_of(bucket, "user"),
                text_of(bucket, "pool")});
   }
-  return table.render(style);
+  return table.render_or("no buckets; create one with: cairn bucket create NAME\n", style);
 }
 
 std::string render_bucket(const json& answer, const Style& style) {

@@ -32,7 +32,6 @@ std::string render_new_key(const json& answer, const Style& style) {
 }
 
 std::string render_keys(const json& answer, const Style& style) {
-  if (list_of(answer, "keys").empty()) return "no access keys; create one with: cairn key create --user NAME\n";
   Table table({"ACCESS KEY", "USER", "CREATED", "EXPIRES", "LAST USED", "NOTE"});
   for (const auto& key : list_of(answer, "keys")) {
     table.add({{text_of(key, "access_key"), Tone::strong},
@@ -44,7 +43,7 @@ std::string render_keys(const json& answer, const Style& style) {
                date_or(key, "last_used_unix_ns", "-"),
                text_of(key, "note")});
   }
-  return table.render(style);
+  return table.render_or("no access keys; create one with: cairn key create --user NAME\n", style);
 }
 
 void add_key_commands(CLI::App& app, Action& chosen) {

@@ -110,14 +110,13 @@ Printed roll_back(const Session& session, const std::string& text) {
 }  // namespace
 
 std::string render_snapshots(const json& answer, const Style& style) {
-  if (list_of(answer, "snapshots").empty()) return "no snapshots; take one with: cairn snapshot create VOLUME@NAME\n";
   Table table({"SNAPSHOT", right("SIZE"), "CREATED"});
   for (const auto& snapshot : list_of(answer, "snapshots")) {
     table.add({{text_of(snapshot, "volume") + "@" + text_of(snapshot, "name"), Tone::strong},
                format_size(number_of(snapshot, "bytes")),
                created_of(snapshot)});
   }
-  return table.render(style);
+  return table.render_or("no snapshots; take one with: cairn snapshot create VOLUME@NAME\n", style);
 }
 
 void add_snapshot_commands(CLI::App& app, Action& chosen) {

@@ -157,8 +157,6 @@ void add_secret_options(CLI::App* admit, const std::shared_ptr<Options>& options
 }  // namespace
 
 std::string render_targets(const json& answer, const Style& style) {
-  if (list_of(answer, "targets").empty())
-    return "no targets; one is created with the first volume, or with: cairn target create NAME\n";
   Table table({"TARGET", "HOSTS", "VOLUMES"});
   for (const auto& target : list_of(answer, "targets")) {
     const size_t hosts = list_of(target, "hosts").size();
@@ -166,7 +164,8 @@ std::string render_targets(const json& answer, const Style& style) {
                hosts == 0 && !is_set(target, "closed") ? std::string("local root") : std::to_string(hosts),
                volumes_of(target)});
   }
-  return table.render(style);
+  return table.render_or("no targets; one is created with the first volume, or with: cairn target create NAME\n",
+                         style);
 }
 
 void add_target_commands(CLI::App& app, Action& chosen) {

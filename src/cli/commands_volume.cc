@@ -234,7 +234,6 @@ Printed accept_volume_loss(Session& session, const std::string& name) {
 }  // namespace
 
 std::string render_volumes(const json& answer, const Style& style) {
-  if (list_of(answer, "volumes").empty()) return "no volumes; create one with: cairn volume create NAME 10GiB\n";
   Table table({"VOLUME", right("SIZE"), right("SNAPSHOTS"), "TARGET", "POOL", "CREATED", "FROM"});
   for (const auto& volume : list_of(answer, "volumes")) {
     table.add({{text_of(volume, "name"), Tone::strong},
@@ -245,7 +244,7 @@ std::string render_volumes(const json& answer, const Style& style) {
                created_of(volume),
                text_of(volume, "source")});
   }
-  return table.render(style);
+  return table.render_or("no volumes; create one with: cairn volume create NAME 10GiB\n", style);
 }
 
 std::string render_volume(const json& answer, const Style& style) {

@@ -77,7 +77,6 @@ std::string render_backup_job(const json& job, const Style& style) {
 }
 
 std::string render_backup_jobs(const json& answer, const Style& style) {
-  if (list_of(answer, "jobs").empty()) return "no jobs\n";
   Table table({"JOB", "TYPE", "STATE", "CREATED", "REMOTE", "FOR", "NOTE"});
   for (const json& job : list_of(answer, "jobs")) {
     std::string subject = "-";
@@ -87,7 +86,7 @@ std::string render_backup_jobs(const json& answer, const Style& style) {
          subject,
          text_of(job, "state") == "running" ? job_progress_text(job) : text_of(part_of(job, "error"), "message")});
   }
-  return table.render(style);
+  return table.render_or("no jobs\n", style);
 }
 
 Printed follow_backup_job(Session& session, const json& body) {

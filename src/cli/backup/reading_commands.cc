@@ -87,7 +87,7 @@ std::string render_backup_list(const json& answer, const Style& style) {
                text_or(backup, "schedule", "-"),
                text_of(backup, "cluster").substr(0, 8)});
   }
-  std::string out = list_of(answer, "backups").empty() ? "no backups\n" : table.render(style);
+  std::string out = table.render_or("no backups\n", style);
   for (const json& message : list_of(answer, "unreadable"))
     out += fmt::format("unreadable: {}\n", style(Tone::bad, unquoted_value(message)));
   return out;
@@ -109,7 +109,6 @@ std::string render_backup(const json& backup, const Style& style) {
 }
 
 std::string render_backup_files(const json& answer, const Style& style) {
-  if (list_of(answer, "files").empty()) return "the directory is empty\n";
   Table table({"TYPE", "MODE", "OWNER", right("SIZE"), "MODIFIED", "NAME"});
   for (const json& file : list_of(answer, "files")) {
     table.add({text_of(file, "type"), fmt::format("{:04o}", number_of(file, "mode")),
@@ -117,7 +116,7 @@ std::string render_backup_files(const json& answer, const Style& style) {
                format_size(number_of(file, "size_bytes")), time_field(file, "modified_unix_ns"),
                text_of(file, "name")});
   }
-  return table.render(style);
+  return table.render_or("the directory is empty\n", style);
 }
 
 std::string render_verification(const json& result, const Style& style) {

@@ -37,7 +37,6 @@ std::string render_remote(const json& remote, const Style& style) {
 }
 
 std::string render_remote_list(const json& answer, const Style& style) {
-  if (list_of(answer, "remotes").empty()) return "no remotes; see: cairn remote create --help\n";
   Table table({"REMOTE", "BACKUP KEY", "RATE LIMIT", "URL"});
   for (const json& remote : list_of(answer, "remotes")) {
     table.add({{text_of(remote, "name"), Tone::strong},
@@ -45,7 +44,7 @@ std::string render_remote_list(const json& answer, const Style& style) {
                remote_rate_text(remote),
                text_of(remote, "url")});
   }
-  return table.render(style);
+  return table.render_or("no remotes; see: cairn remote create --help\n", style);
 }
 
 std::string render_remote_check(const json& answer, const Style& style) {

@@ -35,7 +35,6 @@ std::string file_quota_text(const json& file_system) {
 }
 
 std::string render_exports(const json& file_system, const Style& style) {
-  if (list_of(file_system, "exports").empty()) return "NFS clients have no access\n";
   Table table({"NFS CLIENTS", "ACCESS", "ROOT", "PORTS", "GROUPS"});
   for (const json& rule : list_of(file_system, "exports")) {
     table.add({text_of(rule, "network"), std::string(is_set(rule, "read_only") ? "read-only" : "read-write"),
@@ -43,7 +42,7 @@ std::string render_exports(const json& file_system, const Style& style) {
                std::string(is_set(rule, "privileged_ports") ? "below 1024" : "any"),
                std::string(is_set(rule, "server_groups") ? "server" : "client")});
   }
-  return table.render(style);
+  return table.render_or("NFS clients have no access\n", style);
 }
 
 std::string loopback_note(const json& file_system) {
@@ -108,7 +107,6 @@ std::string render_file_system(const Session& session, const json& file_system, 
 }
 
 std::string render_file_systems(const json& answer, const Style& style) {
-  if (list_of(answer, "file_systems").empty()) return "no file systems; create one with: cairn fs create NAME\n";
   Table table({"FILE SYSTEM", right("SIZE"), right("FILES"), "QUOTA", "POOL", "CREATED"});
   for (const json& one : list_of(answer, "file_systems")) {
     if (one.contains("available") && one["available"] == false) {
@@ -124,7 +122,7 @@ std::string render_file_systems(const json& answer, const Style& style) {
                text_of(one, "pool"),
                created_of(one)});
   }
-  return table.render(style);
+  return table.render_or("no file systems; create one with: cairn fs create NAME\n", style);
 }
 
 std::expected<json, Failure> parse_file_limits(const json& typed) {

@@ -18,7 +18,6 @@ struct NlmOptions {
 };
 
 std::string render_nlm_clients(const nlohmann::json& answer, const Style& style) {
-  if (list_of(answer, "clients").empty()) return "no NFSv3 client holds locks\n";
   Table table({"CLIENT", "NAME", "MOUNTED", "STATD"});
   for (const nlohmann::json& one : list_of(answer, "clients")) {
     table.add({{text_of(one, "address"), Tone::strong},
@@ -26,7 +25,7 @@ std::string render_nlm_clients(const nlohmann::json& answer, const Style& style)
                text_of(one, "server"),
                std::string(is_set(one, "statd_confirmed") ? "confirmed" : "unconfirmed")});
   }
-  return table.render(style);
+  return table.render_or("no NFSv3 client holds locks\n", style);
 }
 
 std::expected<std::string, Failure> release_nlm_client(const Session& session, const NlmOptions& options) {

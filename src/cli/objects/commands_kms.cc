@@ -54,14 +54,13 @@ void add_key_restrict_command(const Noun& noun) {
 }  // namespace
 
 std::string render_encryption_keys(const json& answer, const Style& style) {
-  if (list_of(answer, "keys").empty()) return "no encryption keys; create one with: cairn kms create NAME\n";
   Table table({{"KEY"}, {"CREATED"}, {"VERSIONS"}, {"USERS"}});
   for (const json& key : list_of(answer, "keys"))
     table.add({{text_of(key, "name"), Tone::strong},
                created_of(key),
                std::to_string(std::max<uint64_t>(number_of(key, "versions"), 1)),
                encryption_key_users(key)});
-  return table.render(style);
+  return table.render_or("no encryption keys; create one with: cairn kms create NAME\n", style);
 }
 
 void add_kms_commands(CLI::App& app, Action& chosen) {

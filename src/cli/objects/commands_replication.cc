@@ -88,7 +88,6 @@ std::string render_replication_status(const json& status, const Style& style) {
 }
 
 std::string render_replication_list(const json& answer, const Style& style) {
-  if (list_of(answer, "buckets").empty()) return "no buckets\n";
   Table table({{"BUCKET"}, {"REMOTE"}, {"COVERS"}, {"VERSIONS"}, {"ERROR"}});
   for (const json& status : list_of(answer, "buckets")) {
     const bool sends = is_set(status, "configured");
@@ -100,7 +99,7 @@ std::string render_replication_list(const json& answer, const Style& style) {
                sends ? replication_backlog_text(status) : "-",
                {text_of(status, "last_error"), Tone::warning}});
   }
-  return table.render(style);
+  return table.render_or("no buckets\n", style);
 }
 
 AdminClient::Answer follow_replication(Session& session, const std::string& path, bool pulls, json status) {

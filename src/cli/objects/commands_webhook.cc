@@ -34,7 +34,6 @@ Printed create_webhook(const Session& session, const std::string& name, const We
 }  // namespace
 
 std::string render_webhooks(const json& answer, const Style& style) {
-  if (list_of(answer, "webhooks").empty()) return "no webhooks; create one with: cairn webhook create NAME URL\n";
   Table table({{"WEBHOOK"}, {"ARN"}, {"TOKEN"}, {"URL"}});
   for (const json& webhook : list_of(answer, "webhooks")) {
     table.add({{text_of(webhook, "name"), Tone::strong},
@@ -42,7 +41,7 @@ std::string render_webhooks(const json& answer, const Style& style) {
                std::string(is_set(webhook, "has_token") ? "yes" : "none"),
                text_of(webhook, "url")});
   }
-  return table.render(style);
+  return table.render_or("no webhooks; create one with: cairn webhook create NAME URL\n", style);
 }
 
 void add_webhook_commands(CLI::App& app, Action& chosen) {

@@ -14,7 +14,7 @@ std::string render_audit(const json& page, const Style& style) {
   for (const json& entry : list_of(page, "entries")) {
     table.add({date_of(entry, "time_unix_ns"), text_of(entry, "node_name"), text_of(entry, "text")});
   }
-  std::string out = list_of(page, "entries").empty() ? "no entries\n" : table.render(style);
+  std::string out = table.render_or("no entries\n", style);
   if (const std::string cursor = text_of(page, "next_cursor"); !cursor.empty())
     out += fmt::format("\nFor older entries, add: --cursor {}\n", cursor);
   for (const json& node : list_of(page, "silent")) {

@@ -27,8 +27,6 @@ struct ClientKeyOptions {
 };
 
 std::string render_client_keys(const json& answer, const Style& style) {
-  if (list_of(answer, "client_keys").empty())
-    return "no client keys; create one with: cairn client-key create NAME --fs FS\n";
   Table table({{"KEY"}, {"FOR"}, {"ACCESS"}, {"CREATED"}, {"EXPIRES"}, {"STATE"}});
   for (const json& key : list_of(answer, "client_keys")) {
     const bool has_volumes = !list_of(key, "volumes").empty();
@@ -43,7 +41,7 @@ std::string render_client_keys(const json& answer, const Style& style) {
                date_or(key, "expires_unix_ns", "never"),
                {state, state == "active" ? Tone::plain : Tone::warning}});
   }
-  return table.render(style);
+  return table.render_or("no client keys; create one with: cairn client-key create NAME --fs FS\n", style);
 }
 
 std::string render_new_client_key(const json& key, const ClientKeyOptions& options, const Style& style) {

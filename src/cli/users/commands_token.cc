@@ -31,8 +31,6 @@ std::string render_named_token(const json& token, const Style& style) {
 }
 
 std::string render_tokens(const json& answer, const Style& style) {
-  if (list_of(answer, "tokens").empty())
-    return "no named tokens; create one with: cairn token create NAME --role ROLE\n";
   Table table({{"TOKEN"}, {"ROLE"}, {"SCOPE"}, {"CREATED"}, {"EXPIRES"}});
   for (const json& token : list_of(answer, "tokens")) {
     table.add({{text_of(token, "name"), Tone::strong},
@@ -41,7 +39,7 @@ std::string render_tokens(const json& answer, const Style& style) {
                created_of(token),
                {expiry_of(token), is_set(token, "expired") ? Tone::warning : Tone::plain}});
   }
-  return table.render(style);
+  return table.render_or("no named tokens; create one with: cairn token create NAME --role ROLE\n", style);
 }
 
 std::string render_removed_token(const json& answer, const Style& /*style*/) {

@@ -10,7 +10,6 @@ namespace cairn::cli {
 namespace {
 
 std::string render_user_groups(const json& answer, const Style& style) {
-  if (list_of(answer, "groups").empty()) return "no groups; create one with: cairn group create NAME\n";
   Table table({{"GROUP"}, {"ROLE"}, {"POLICIES"}, {"DESCRIPTION"}});
   for (const json& group : list_of(answer, "groups")) {
     table.add({{text_of(group, "name"), Tone::strong},
@@ -18,7 +17,7 @@ std::string render_user_groups(const json& answer, const Style& style) {
                joined_texts(list_of(group, "policies")),
                text_of(group, "description")});
   }
-  return table.render(style);
+  return table.render_or("no groups; create one with: cairn group create NAME\n", style);
 }
 
 std::string render_user_group(const json& group, const Style& style) {

@@ -26,7 +26,6 @@ struct LdapArguments {
 };
 
 std::string render_ldap_list(const json& answer, const Style& style) {
-  if (list_of(answer, "directories").empty()) return "no directories; see: cairn ldap create --help\n";
   Table table({{"DIRECTORY"}, {"STATE"}, {"BASE"}, {"SERVERS"}});
   for (const json& directory : list_of(answer, "directories")) {
     table.add({{text_of(directory, "name"), Tone::strong},
@@ -34,7 +33,7 @@ std::string render_ldap_list(const json& answer, const Style& style) {
                text_of(directory, "base_dn"),
                joined_texts(list_of(directory, "urls"))});
   }
-  return table.render(style);
+  return table.render_or("no directories; see: cairn ldap create --help\n", style);
 }
 
 std::string render_ldap_directory(const json& directory, const Style& style) {

@@ -46,12 +46,11 @@ AdminClient::Answer OidcArguments::post(const Session& session, const std::strin
 std::string oidc_state(const json& provider) { return is_set(provider, "disabled") ? "disabled" : "enabled"; }
 
 std::string render_oidc_providers(const json& answer, const Style& style) {
-  if (list_of(answer, "providers").empty()) return "no providers; add one with: cairn oidc create NAME --issuer URL\n";
   Table table({{"PROVIDER"}, {"STATE"}, {"CLIENT"}, {"ISSUER"}});
   for (const json& one : list_of(answer, "providers"))
     table.add(
         {{text_of(one, "name"), Tone::strong}, oidc_state(one), text_of(one, "client_id"), text_of(one, "issuer")});
-  return table.render(style);
+  return table.render_or("no providers; add one with: cairn oidc create NAME --issuer URL\n", style);
 }
 
 std::string oidc_login_lines(const json& provider) {

@@ -12,11 +12,10 @@ namespace cairn::cli {
 namespace {
 
 std::string render_named_policies(const json& answer, const Style& style) {
-  if (list_of(answer, "policies").empty()) return "no named policies; create one with: cairn policy create NAME FILE\n";
   Table table({{"POLICY"}, {"CREATED"}, {"GROUPS"}});
   for (const json& policy : list_of(answer, "policies"))
     table.add({{text_of(policy, "name"), Tone::strong}, created_of(policy), joined_texts(list_of(policy, "groups"))});
-  return table.render(style);
+  return table.render_or("no named policies; create one with: cairn policy create NAME FILE\n", style);
 }
 
 std::string render_named_policy(const json& policy, const Style& style) {

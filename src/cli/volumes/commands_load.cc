@@ -54,10 +54,9 @@ std::string render_load_history(const json& answer, const Style& style) {
 }
 
 std::string render_busiest_volumes(const json& answer, const Style& style) {
-  if (list_of(answer, "volumes").empty()) return "no volume is active\n";
   Table table = load_table("VOLUME", {"READS/S", "READ/S", "LATENCY", "WRITES/S", "WRITTEN/S", "LATENCY"});
   for (const json& volume : list_of(answer, "volumes")) table.add(traffic_row(text_of(volume, "name"), volume, 0));
-  return table.render(style);
+  return table.render_or("no volume is active\n", style);
 }
 
 std::string render_busiest_buckets(const json& answer, const Style& style) {
