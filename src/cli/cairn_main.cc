@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <cstdio>
-#include <cstdlib>
 #include <exception>
 
 #include "base/hidden_arguments.h"
@@ -54,18 +53,15 @@ settings; any other is verified against the system's CAs, or --ca-file.
 Exit codes: 0 ok, 1 error, 2 wrong usage, 3 no node reachable, 4 not found, 5 already exists or not empty, 6 token
 missing, wrong or not allowed to do this.)text";
 
-std::string environment(const char* name) {
-  const char* value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
-
-void report(const Failure& failure, bool json) {
+// Returns the exit code.
+int report(const Failure& failure, bool json) {
   if (json) {
     const nlohmann::json document = {{"error", {{"code", failure.code}, {"message", failure.message}}}};
     fmt::print(stderr, "{}\n", document.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
   } else {
     fmt::print(stderr, "cairn: {}\n", failure.rendered ? failure.message : printable(failure.message));
   }
+  return static_cast<int>(failure.exit);
 }
 
 // These commands make one request, whose time grows with what the node stores.
@@ -111,7 +107,6 @@ int run(int argc, char** argv) {
 
   const auto locate = [&options] { return find_target(with_environment(options, &environment)); };
   Action chosen;
-  bool completion = false;
   add_node_commands(app, chosen);
   add_cluster_commands(app, chosen);
   add_membership_commands(app, chosen);
@@ -157,7 +152,7 @@ int run(int argc, char** argv) {
   add_request_options(app, additions);
   add_verb_aliases(app);
   auto* completions = add_noun(app, "completion", "print a completion script for a shell");
-  completions->add_subcommand("bash", "for bash")->callback([&completion] { completion = true; });
+  const CLI::App* bash = completions->add_subcommand("bash", "for bash");
   list_commands_in_sections(app);
   app.footer(kFooter);  // Last, because a command inherits the footer that its parent has when it is added.
 
@@ -167,30 +162,23 @@ int run(int argc, char** argv) {
     const auto code = static_cast<CLI::ExitCodes>(error.get_exit_code());
     const bool is_about_words = code == CLI::ExitCodes::RequiredError || code == CLI::ExitCodes::ExtrasError;
     if (const std::string wrong_word = is_about_words ? explain_wrong_word(app) : ""; !wrong_word.empty()) {
-      report({Exit::usage, "invalid_argument", wrong_word}, json);
-      return static_cast<int>(Exit::usage);
+      return report(wrong_usage(wrong_word), json);
     }
     return app.exit(error) == 0 ? 0 : static_cast<int>(Exit::usage);
   }
-  if (completion) {
+  if (bash->parsed()) {
     fmt::print("{}", bash_completion(app));
     return 0;
   }
   if (app.count("--timeout") == 0 && is_long_request(app)) timeout_text = "24h";
-  const auto timeout = parse_duration(timeout_text);
-  if (!timeout) {
-    report({Exit::usage, "invalid_argument", "--timeout: " + timeout.error().message()}, json);
-    return static_cast<int>(Exit::usage);
-  }
+  const auto timeout = option_value("--timeout", parse_duration(timeout_text));
+  if (!timeout) return report(timeout.error(), json);
   Session session{AdminClient(locate, *timeout), json, Style::for_standard_output()};
   session.client.add_to_requests(additions);
   session.agreed = yes;
   session.asks = !yes && !json && system::is_terminal(stdin) && system::is_terminal(stderr);
   const auto text = chosen(session);
-  if (!text) {
-    report(text.error(), json);
-    return static_cast<int>(text.error().exit);
-  }
+  if (!text) return report(text.error(), json);
   fmt::print("{}", *text);
   // Whoever pipes us into something must learn when the output got lost.
   return static_cast<int>(std::fflush(stdout) == 0 ? session.exit : Exit::error);

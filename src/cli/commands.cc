@@ -90,11 +90,17 @@ const nlohmann::json& part_of(const nlohmann::json& object, const char* name) {
   return found != object.end() && found->is_object() ? *found : kEmpty;
 }
 
-std::string render_labels(const nlohmann::json& resource, size_t width) {
+std::vector<std::string> label_pairs(const nlohmann::json& resource) {
   const nlohmann::json& labels = part_of(resource, "labels");
-  std::string out;
+  std::vector<std::string> pairs;
   for (const auto& [name, value] : labels.items())
-    out += fmt::format("{:<{}}{}={}\n", "label", width, printable(name), text_of(labels, name.c_str()));
+    pairs.push_back(printable(name) + "=" + text_of(labels, name.c_str()));
+  return pairs;
+}
+
+std::string render_labels(const nlohmann::json& resource, size_t width) {
+  std::string out;
+  for (const std::string& pair : label_pairs(resource)) out += fmt::format("{:<{}}{}\n", "label", width, pair);
   return out;
 }
 

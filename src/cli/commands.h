@@ -110,6 +110,8 @@ Render saying(const char* sentence, Names... members) {
   };
 }
 
+// "NAME=VALUE" for each label.
+std::vector<std::string> label_pairs(const nlohmann::json& resource);
 // A line "label NAME=VALUE" for each label, with the word padded to `width`.
 std::string render_labels(const nlohmann::json& resource, size_t width);
 

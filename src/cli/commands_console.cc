@@ -23,7 +23,7 @@ std::string browser_url(const std::string& endpoint) {
   return endpoint.substr(0, endpoint.find("://") + 3) + reachable_address(endpoint, endpoint).to_string();
 }
 
-std::expected<std::string, Failure> print_console_link(const Session& session) {
+Printed print_console_link(const Session& session) {
   TRY(const auto offer, session.client.post("/console/links", json::object()));
   const json link = {
       {"url", fmt::format("{}/#login={}", browser_url(session.client.endpoint()), text_of(offer, "code"))},
@@ -67,7 +67,7 @@ std::string render_saved_bundle(const json& answer, const Style& style) {
   return out + "It has no secrets and no stored data, but it has names and addresses.\n";
 }
 
-std::expected<std::string, Failure> save_support_bundle(const Session& session, std::string path) {
+Printed save_support_bundle(const Session& session, std::string path) {
   TRY(const auto bundle, session.client.get("/v1/support-bundle"));
   std::string text = bundle.dump(2) + "\n";
   if (path == "-") return text;

@@ -66,7 +66,7 @@ AdminClient::Answer find_listed(const Session& session, const Listed& listed, co
       .message = fmt::format("there is no {} '{}': cairn {} list shows them", item_name(listed), name, listed.noun)};
 }
 
-std::expected<std::string, Failure> show_listed(const Session& session, const Listed& listed, const std::string& name) {
+Printed show_listed(const Session& session, const Listed& listed, const std::string& name) {
   const std::string plural = std::string(listed.item != nullptr ? listed.item : listed.noun) + "s";
   const auto item = find_listed(session, listed, plural, name);
   if (!item || session.json) return show(session, item, listed.render);

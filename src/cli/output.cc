@@ -18,12 +18,12 @@ namespace {
 // By Tone.
 constexpr std::array<std::string_view, 6> kToneEscapes = {"", "\033[1m", "\033[2m", "\033[32m", "\033[33m", "\033[31m"};
 
+}  // namespace
+
 std::string environment(const char* name) {
   const char* value = std::getenv(name);
   return value == nullptr ? "" : value;
 }
-
-}  // namespace
 
 Style Style::for_standard_output() {
   return Style(system::is_terminal(stdout) && environment("NO_COLOR").empty() && environment("TERM") != "dumb");

@@ -57,6 +57,8 @@ class Table {
 
 inline Table::Column right(const char* title) { return {title, Table::Align::right}; }
 
+// The value of an environment variable, or "".
+std::string environment(const char* name);
 // Code points, which for what we print is the width on the screen.
 size_t width_of(std::string_view utf8);
 // "[######......]  52 %" of `width` characters between the brackets; a total of 0 is empty.

@@ -1,5 +1,6 @@
 // The verb "label". Lists, schedules and backups select by labels.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <utility>
 
@@ -12,11 +13,8 @@ namespace cairn::cli {
 namespace {
 
 std::string render_resource_labels(const json& resource, const Style& /*style*/) {
-  const json& labels = part_of(resource, "labels");
-  std::string text;
-  for (const auto& [name, value] : labels.items())
-    text += fmt::format("{}={}\n", printable(name), text_of(labels, name.c_str()));
-  return text.empty() ? "no labels\n" : text;
+  const std::vector<std::string> pairs = label_pairs(resource);
+  return pairs.empty() ? "no labels\n" : fmt::format("{}\n", fmt::join(pairs, "\n"));
 }
 
 Printed label_resource(Session& session, const char* collection, json body) {

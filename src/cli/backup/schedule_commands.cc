@@ -27,9 +27,7 @@ std::string schedule_sources_text(const json& schedule) {
   for (const auto& [member, noun] : {std::pair("volumes", "volume"), std::pair("file_systems", "file system")}) {
     for (const std::string& name : texts_of(schedule, member)) parts.push_back(fmt::format("{} {}", noun, name));
   }
-  const json& labels = part_of(schedule, "labels");
-  for (const auto& [name, value] : labels.items())
-    parts.push_back(fmt::format("label {}={}", printable(name), text_of(labels, name.c_str())));
+  for (const std::string& pair : label_pairs(schedule)) parts.push_back("label " + pair);
   return parts.empty() ? "only the configuration" : fmt::format("{}", fmt::join(parts, ", "));
 }
 

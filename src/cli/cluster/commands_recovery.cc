@@ -44,7 +44,7 @@ std::string render_recovered(const json& /*answer*/, const Style& /*style*/) {
          "Check that recently revoked users, keys and tokens are still revoked, and repeat a recent key rotation.\n";
 }
 
-std::expected<std::string, Failure> recover_cluster(Session& session, json body) {
+Printed recover_cluster(Session& session, json body) {
   TRY(const json plan, session.client.post("/v1/cluster/recover", body));
   if (!is_set(plan, "needed")) {
     if (number_of(plan, "electing_groups") + number_of(plan, "diverged_groups") > 0) session.exit = Exit::error;

@@ -69,14 +69,13 @@ Printed rotate_cluster_keys(Session& session, const RotationArguments& given) {
   bool has_begun_one = false;
   for (std::string phase;;) {
     progress.show(rotation_work_after(phase));
-    auto answer = client.post("/v1/cluster/rotate-keys", body);
-    if (!answer) return answer.error();
-    phase = text_of(*answer, "phase");
-    if (!list_of(*answer, "failed").empty()) session.exit = Exit::error;
+    TRY(json answer, client.post("/v1/cluster/rotate-keys", body));
+    phase = text_of(answer, "phase");
+    if (!list_of(answer, "failed").empty()) session.exit = Exit::error;
     has_begun_one = has_begun_one || phase == "prepared";
-    (*answer)["continued"] = !has_begun_one;
+    answer["continued"] = !has_begun_one;
     if (phase == "finished") return show(session, answer, &render_rotated);
-    if (answer->contains("admin_token")) client = session.client.with_token(text_of(*answer, "admin_token"));
+    if (answer.contains("admin_token")) client = session.client.with_token(text_of(answer, "admin_token"));
   }
 }
 

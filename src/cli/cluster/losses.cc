@@ -76,9 +76,7 @@ std::string render_unverified(const json& plan, const Style& style) {
          "  to verify first: cairn check scrub --all; this command then names the corruption that was found\n";
 }
 
-std::expected<void, Failure> confirm_giving_up(const Session& session) {
-  return confirm_if_asking(session, "If it can be brought back, do that instead. Remove it?");
-}
+constexpr const char* kGivingUpQuestion = "If it can be brought back, do that instead. Remove it?";
 
 std::expected<void, Failure> warn_of_unverified(const Session& session, const json& plan) {
   if (list_of(plan, "unverified_pools").empty()) return {};
@@ -87,7 +85,7 @@ std::expected<void, Failure> warn_of_unverified(const Session& session, const js
     return {};
   }
   fmt::print(stderr, "Giving it up leaves one copy of some data:\n{}", render_unverified(plan, session.style));
-  return confirm_giving_up(session);
+  return confirm_if_asking(session, kGivingUpQuestion);
 }
 
 }  // namespace
@@ -123,7 +121,7 @@ std::expected<bool, Failure> announce_losses(const Session& session, const std::
     return false;
   }
   fmt::print(stderr, "Giving it up loses data, which cairn check lost names:\n{}", render_losses(plan, session.style));
-  TRY(confirm_giving_up(session));
+  TRY(confirm_if_asking(session, kGivingUpQuestion));
   return session.asks;
 }
 

@@ -30,8 +30,7 @@ std::string render_encrypted_device(const json& answer, const Style& style) {
   return out;
 }
 
-std::expected<std::string, Failure> encrypt_device(const Session& session, const LuksDevice::Options& options,
-                                                   bool dry_run) {
+Printed encrypt_device(const Session& session, const LuksDevice::Options& options, bool dry_run) {
   LuksDevice device(options);
   if (const Result<void> checked = device.check(); !checked) return luks_failure(checked.error());
   json answer = {{"device", options.device}, {"warnings", device.boot_warnings()}};

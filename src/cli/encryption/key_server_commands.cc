@@ -36,7 +36,7 @@ std::string render_key_server(const json& answer, const Style& style) {
   return out;
 }
 
-std::expected<std::string, Failure> set_key_server(const Session& session, json body) {
+Printed set_key_server(const Session& session, json body) {
   if (body.contains("ca_pem")) {
     TRY(const auto pem, read_text(body["ca_pem"].get<std::string>(), kMaxKeyServerCaBytes));
     body["ca_pem"] = pem;
@@ -47,7 +47,7 @@ std::expected<std::string, Failure> set_key_server(const Session& session, json 
   return show(session, session.client.post("/v1/kms/server", body), &render_key_server);
 }
 
-std::expected<std::string, Failure> test_key_server(const Session& session) {
+Printed test_key_server(const Session& session) {
   return show(session, session.client.post("/v1/kms/server/test", json::object()),
               [](const json& answer, const Style& style) {
                 const std::string verdict =

@@ -136,7 +136,7 @@ std::expected<json, Failure> parse_file_limits(const json& typed) {
   return body;
 }
 
-std::expected<std::string, Failure> create_file_system(const Session& session, const FileSystemOptions& options) {
+Printed create_file_system(const Session& session, const FileSystemOptions& options) {
   TRY(auto body, parse_file_limits(options.limits));
   body["name"] = options.name;
   if (!options.pool.empty()) body["pool"] = options.pool;
@@ -146,7 +146,7 @@ std::expected<std::string, Failure> create_file_system(const Session& session, c
   });
 }
 
-std::expected<std::string, Failure> remove_file_system(const Session& session, const FileSystemOptions& options) {
+Printed remove_file_system(const Session& session, const FileSystemOptions& options) {
   if (options.flag && session.asks) {
     TRY(confirm(fmt::format("Delete file system {} with all its files and snapshots?", options.name)));
   } else if (options.flag && !session.agreed) {
@@ -162,7 +162,7 @@ std::expected<std::string, Failure> remove_file_system(const Session& session, c
               saying("deleted file system {}", "deleted"));
 }
 
-std::expected<std::string, Failure> change_file_quota(const Session& session, const FileSystemOptions& options) {
+Printed change_file_quota(const Session& session, const FileSystemOptions& options) {
   const auto body = options.flag ? json{{"bytes", 0}, {"files", 0}} : parse_file_limits(options.limits);
   if (!body) return body.error();
   if (body->empty()) {
@@ -174,8 +174,7 @@ std::expected<std::string, Failure> change_file_quota(const Session& session, co
               });
 }
 
-std::expected<std::string, Failure> change_file_snapshot(const Session& session, const std::string& both,
-                                                         bool creates) {
+Printed change_file_snapshot(const Session& session, const std::string& both, bool creates) {
   const size_t at = both.find('@');
   if (at == std::string::npos) return wrong_usage("name a snapshot as FILE_SYSTEM@SNAPSHOT");
   const std::string path = file_system_path(both.substr(0, at)) + "/snapshots";

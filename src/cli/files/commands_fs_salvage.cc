@@ -71,7 +71,7 @@ AdminClient::Answer salvage_with_progress(const Session& session, const std::str
   return response.get();
 }
 
-std::expected<std::string, Failure> salvage_file_system(Session& session, const FileSalvageOptions& options) {
+Printed salvage_file_system(Session& session, const FileSalvageOptions& options) {
   const std::string path = file_system_path(options.name) + "/salvage";
   const std::string destination = options.destination.empty() ? options.name + "-salvaged" : options.destination;
   json body = {{"pool", options.pool}, {"skip", options.skip}, {"limit", options.limit}};

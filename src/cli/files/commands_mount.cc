@@ -22,8 +22,7 @@ struct MountOptions {
   bool foreground = false;
 };
 
-std::expected<std::string, Failure> mount_file_system(const Session& session, const Locate& locate,
-                                                      MountOptions options) {
+Printed mount_file_system(const Session& session, const Locate& locate, MountOptions options) {
   if (options.node.empty()) {
     TRY(session.client.get(file_system_path(options.name)));
     TRY(ask_own_node(session, locate, options.node, options.key_file));

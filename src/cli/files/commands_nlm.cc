@@ -28,7 +28,7 @@ std::string render_nlm_clients(const nlohmann::json& answer, const Style& style)
   return table.render_or("no NFSv3 client holds locks\n", style);
 }
 
-std::expected<std::string, Failure> release_nlm_client(const Session& session, const NlmOptions& options) {
+Printed release_nlm_client(const Session& session, const NlmOptions& options) {
   TRY(confirm_if_asking(
       session, fmt::format("Free the locks of {} in file system {}? If it still runs, its programs are not told.",
                            options.address, options.name)));

@@ -98,7 +98,7 @@ std::string render_shares(const json& answer, const Style& style) {
   return table.render(style) + smb_state_note(answer, style);
 }
 
-std::expected<std::string, Failure> change_password(const Session& session, const PasswordOptions& options) {
+Printed change_password(const Session& session, const PasswordOptions& options) {
   const std::string user_path = "/v1/users/" + percent_encode(options.name);
   if (options.removes) {
     return show(session, session.client.remove(user_path + "/password"),

@@ -172,7 +172,7 @@ std::string migration_json(const json& steps, const std::vector<std::string>& no
   return json{{"applied", applied}, {"items", steps}, {"notes", notes}}.dump(2) + "\n";
 }
 
-std::expected<std::string, Failure> migrate_minio(Session& session, const MigrateOptions& options) {
+Printed migrate_minio(Session& session, const MigrateOptions& options) {
   TRY(const auto items, read_exports(options));
   TRY(const auto plan, send_items(session, items, true));
   const std::vector<std::string> notes = notes_on_buckets(items);

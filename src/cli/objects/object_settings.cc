@@ -43,8 +43,7 @@ struct QuotaOptions {
   bool none = false;
 };
 
-std::expected<std::string, Failure> change_quota(const Session& session, const Subject& subject,
-                                                 const QuotaOptions& options) {
+Printed change_quota(const Session& session, const Subject& subject, const QuotaOptions& options) {
   json body = options.none ? json{{"bytes", 0}, {"objects", 0}} : json::object();
   if (options.size) {
     TRY(body["bytes"], option_value("--size", parse_size(*options.size)));
@@ -59,15 +58,14 @@ std::expected<std::string, Failure> change_quota(const Session& session, const S
   });
 }
 
-std::expected<std::string, Failure> upload_policy(const Session& session, const Subject& subject,
-                                                  const std::string& file, json body) {
+Printed upload_policy(const Session& session, const Subject& subject, const std::string& file, json body) {
   TRY(body["policy"], read_policy_file(file));
   return show(session, session.client.post(subject.path("policy"), body), [](const json& answer, const Style& style) {
     return fmt::format("set the policy of {}\n{}", subject_of(answer), warning_lines(answer, style));
   });
 }
 
-std::expected<std::string, Failure> print_policy(const Session& session, const Subject& subject) {
+Printed print_policy(const Session& session, const Subject& subject) {
   TRY(const auto answer, session.client.get(subject.path("policy")));
   // Not through show(), which would escape the line ends.
   return session.json ? answer.dump(2) + "\n" : policy_text(answer.value("policy", ""));

@@ -21,11 +21,8 @@ struct ServeOptions {
   bool tls = false;
 };
 
-Failure serve_volume(const Session& session, const Locate& locate, ServeOptions options) {
-  if (options.nodes.empty()) {
-    const auto asked = ask_own_node(session, locate, options.nodes.emplace_back(), options.key_file);
-    if (!asked) return asked.error();
-  }
+Printed serve_volume(const Session& session, const Locate& locate, ServeOptions options) {
+  if (options.nodes.empty()) TRY(ask_own_node(session, locate, options.nodes.emplace_back(), options.key_file));
   std::vector<std::string> words{node_program(), "serve", "--socket", options.socket, "--key-file", options.key_file};
   for (const std::string& node : options.nodes) words.insert(words.end(), {"--node", node});
   if (!options.group.empty()) words.insert(words.end(), {"--group", options.group});

@@ -105,7 +105,7 @@ AdminClient::Answer run_salvage_steps(const Session& session, const std::string&
   return report;
 }
 
-std::expected<std::string, Failure> salvage_volume(Session& session, const VolumeSalvageOptions& options) {
+Printed salvage_volume(Session& session, const VolumeSalvageOptions& options) {
   const std::string path = volume_path(options.name) + "/salvage";
   const std::string destination = options.destination.empty() ? options.name + "-salvaged" : options.destination;
   json body = {{"layers", options.layers}};
