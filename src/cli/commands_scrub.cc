@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/printable.h"
 #include "base/units.h"
 #include "cli/cluster/other_nodes.h"
 #include "cli/commands.h"

@@ -4,7 +4,6 @@
 
 #include <utility>
 
-#include "base/printable.h"
 #include "base/utf8.h"
 #include "cli/backup/fields.h"
 #include "cli/backup/options.h"

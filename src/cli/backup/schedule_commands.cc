@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/printable.h"
 #include "base/units.h"
 #include "cli/backup/fields.h"
 #include "cli/backup/jobs.h"

@@ -7,7 +7,6 @@
 
 #include "base/blocking_backoff.h"
 #include "base/health_codes.h"
-#include "base/printable.h"
 #include "base/units.h"
 #include "cli/backup/commands.h"
 #include "cli/cluster/pools.h"

@@ -3,7 +3,6 @@
 
 #include <memory>
 
-#include "base/printable.h"
 #include "base/units.h"
 #include "cli/cluster/pools.h"
 #include "cli/noun.h"

@@ -4,7 +4,6 @@
 #include <memory>
 #include <string>
 
-#include "base/printable.h"
 #include "cli/commands.h"
 
 namespace cairn::cli {

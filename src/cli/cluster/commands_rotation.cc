@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "base/printable.h"
 #include "cli/commands.h"
 #include "system/terminal.h"
 

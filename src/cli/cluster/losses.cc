@@ -4,8 +4,6 @@
 
 #include <cstdio>
 
-#include "base/printable.h"
-
 namespace cairn::cli {
 namespace {
 

@@ -5,7 +5,6 @@
 
 #include "base/typed_text.h"
 #include "cli/files/file_systems.h"
-#include "cli/input.h"
 #include "cli/objects/object_settings.h"
 
 namespace cairn::cli {

@@ -1,7 +1,5 @@
 #include "admin/routes/access_keys/access_key_routes.h"
 
-#include <fmt/format.h>
-
 #include "admin/message.h"
 #include "admin/requests/input.h"
 #include "admin/requests/page.h"
