@@ -96,7 +96,8 @@ JsonTask list_file_systems(const Call& call) {
     return page.has_labels(labels) && page.take(name);
   };
   CO_TRY(const auto all, co_await file_catalog(call).list(call.client_context(), selects));
-  co_return page.answer("file_systems", json_list(all, &file_system_json));
+  for (const file::FileSystem& file_system : all) page.add(file_system_json(file_system));
+co_return page.answer("file_systems");
 }
 
 JsonTask create_file_system(const Call& call) {
