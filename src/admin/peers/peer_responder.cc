@@ -62,10 +62,9 @@ Task<Response> PeerResponder::own_support_bundle() {
   for (const ConfigRow& row : node_.config()) {
     if (row.origin != "default") settings[row.name] = redact_urls(row.value);
   }
-  json log = json::array();
-  for (const std::string& line : log::recent_lines()) log.push_back(redact_urls(line));
-  json part = {
-      {"settings", std::move(settings)}, {"log", std::move(log)}, {"metrics", metrics_in_use(node_.metrics())}};
+  json part = {{"settings", std::move(settings)},
+               {"log", json_list(log::recent_lines(), &redact_urls)},
+               {"metrics", metrics_in_use(node_.metrics())}};
   part["status"] = bundle_part(json_or_error(co_await status_json(node_), 200));
   part["scrub"] = bundle_part(json_or_error(co_await scrub_json(node_, false), 200));
   co_return json_response(part);

@@ -4,9 +4,9 @@
 #include <fmt/ranges.h>
 
 #include <array>
-#include <charconv>
 #include <span>
 
+#include "base/decimal.h"
 #include "base/hex.h"
 #include "base/typed_text.h"
 #include "gateway/s3/uri.h"
@@ -60,9 +60,8 @@ Result<void> Page::set(const std::string& name, const std::string& value) {
     return Error(Errc::invalid_argument, fmt::format("the query parameter '{}' is given twice", name));
   }
   if (name == "limit") {
-    const auto [end, problem] = std::from_chars(value.data(), value.data() + value.size(), room_);
-    if (problem != std::errc() || end != value.data() + value.size() || room_ == 0)
-      return Error(Errc::invalid_argument, "'limit' must be a positive integer");
+    room_ = parse_decimal(value).value_or(0);
+    if (room_ == 0) return Error(Errc::invalid_argument, "'limit' must be a positive integer");
   } else if (name == "cursor") {
     after_.resize(value.size() / 2);
     if (!from_hex(value, std::as_writable_bytes(std::span(after_))))

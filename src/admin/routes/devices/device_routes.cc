@@ -32,9 +32,7 @@ json hardware_json(const DeviceHardware& hardware) {
 
 JsonTask list_devices(const Call& call) {
   CO_TRY(const auto status, co_await call.api.node.status());
-  json devices = json::array();
-  for (const DeviceStatus& device : status.devices) devices.push_back(to_json(device));
-  co_return json{{"devices", std::move(devices)}};
+  co_return json{{"devices", json_list(status.devices, [](const DeviceStatus& device) { return to_json(device); })}};
 }
 
 JsonTask add_device(const Call& call) {

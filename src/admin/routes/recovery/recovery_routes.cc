@@ -30,12 +30,10 @@ json losses_json(const control::ClusterMap& map, const cluster::Losses& groups) 
                                      "partial_copy", "fragments",     "corrupt_pages", "index"};
   json losses = json::array();
   for (const auto& [kind, ids] : groups) {
-    std::vector<uint32_t> numbers(ids.size());
-    std::ranges::transform(ids, numbers.begin(), &engine::GroupId::value);
     losses.push_back({{"pool", control::name_of(map, kind.first)},
                       {"pool_groups", std::ranges::count(map.groups, kind.first, &control::GroupEntry::pool)},
                       {"loss", kLossNames.at(static_cast<size_t>(kind.second))},
-                      {"groups", numbers}});
+                      {"groups", json_list(ids, &engine::GroupId::value)}});
   }
   return losses;
 }
@@ -51,9 +49,7 @@ bool may_fence_guests(const cluster::Losses& losses) {
 }
 
 json pool_names_json(const control::ClusterMap& map, const std::set<control::PoolId>& pools) {
-  json names = json::array();
-  for (const control::PoolId pool : pools) names.emplace_back(control::name_of(map, pool));
-  return names;
+  return json_list(pools, [&map](control::PoolId pool) { return control::name_of(map, pool); });
 }
 
 Result<json> losses_without_json(const cluster::Survey& survey, const Id128& owner) {

@@ -253,9 +253,8 @@ JsonTask update_target(const Call& call) {
 }
 
 JsonTask delete_target(const Call& call) {
-  const std::string& name = call.name;
-  CO_TRY(co_await call.api.node.volumes().remove_target(name, call.client_context()));
-  co_return json{{"deleted", name}};
+  CO_TRY(co_await call.api.node.volumes().remove_target(call.name, call.client_context()));
+  co_return json{{"deleted", call.name}};
 }
 
 JsonTask attach_volume(const Call& call) {
