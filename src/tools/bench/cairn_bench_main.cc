@@ -64,27 +64,16 @@ struct Words {
   std::vector<std::string> operations = {"read"};
   std::string size = "4KiB";
   std::vector<uint32_t> depths = {1, 32};
-  uint32_t queues = 1;
-  bool near = false;
-  bool sequential = false;
-  bool sleeps = false;
-  uint64_t seed = 1;
-  double seconds = 3;
+  Workload base;  // what all workloads have in common, as far as it needs no parsing
   std::string span;
   std::string stride;
-  bool one_pass = false;
   std::string local;
   bool overwrite = false;
   bool json = false;
 };
 
 Result<std::vector<Workload>> plan_of(const Words& words) {
-  Workload base{.queues = words.queues,
-                .near = words.near,
-                .sequential = words.sequential,
-                .sleeps = words.sleeps,
-                .seconds = words.seconds,
-                .one_pass = words.one_pass};
+  Workload base = words.base;
   TRY(const uint64_t size, parse_size(words.size));
   if (size < 512 || size > (uint64_t{16} << 20)) {
     return Error(Errc::invalid_argument, fmt::format("--size {}: must be between 512 and 16MiB", words.size));
@@ -108,7 +97,6 @@ Result<std::vector<Workload>> plan_of(const Words& words) {
     }
     for (const uint32_t depth : words.depths) {
       base.depth = depth;
-      base.seed = words.seed;
       plan.push_back(base);
     }
   }
@@ -179,15 +167,17 @@ void add_load_options(CLI::App& command, Words& words) {
   command.add_option("--size", words.size, "size of each command (4KiB)")->type_name("SIZE");
   add_list_option(command, "--depth", words.depths, "N,...", "commands in flight; may be a list (1,32)")
       ->check(CLI::Range(1, 1024));
-  add_number_option(command, "--queues", words.queues, 1, 64, "number of I/O queues to spread the commands over (1)");
-  command.add_flag("--sequential", words.sequential, "use sequential instead of random offsets");
+  add_number_option(command, "--queues", words.base.queues, 1, 64,
+                    "number of I/O queues to spread the commands over (1)");
+  command.add_flag("--sequential", words.base.sequential, "use sequential instead of random offsets");
   command.add_flag(
-      "--sleep", words.sleeps,
+      "--sleep", words.base.sleeps,
       "sleep instead of polling while waiting for completions, for a target that shares this machine's cores");
-  add_number_option(command, "--seconds", words.seconds, 0.05, 3600.0, "how long to measure each combination (3)");
+  add_number_option(command, "--seconds", words.base.seconds, 0.05, 3600.0, "how long to measure each combination (3)");
   command.add_option("--span", words.span, "use only this many bytes at the start of the volume (all of it)")
       ->type_name("SIZE");
-  command.add_option("--seed", words.seed, "seed of the offsets; a run that repeats another may hit the cache (1)")
+  command
+      .add_option("--seed", words.base.seed, "seed of the offsets; a run that repeats another may hit the cache (1)")
       ->type_name("N");
   command.add_flag("--overwrite", words.overwrite, "allow writes, which destroy existing data");
   command.add_flag("--json", words.json, "print JSON instead of a table");
@@ -208,7 +198,7 @@ void add_nvme(CLI::App& app, Words& words) {
   nvme->add_option("--host-nqn", words.host_nqn, "this host's NQN, for targets with a host access list")
       ->type_name("NQN");
   add_load_options(*nvme, words);
-  nvme->add_flag("--near", words.near, "send each command on the queue whose reactor owns its data (Cairn only)");
+  nvme->add_flag("--near", words.base.near, "send each command on the queue whose reactor owns its data (Cairn only)");
   nvme->add_option(
           "--against-local", words.local,
           "run the same workload on this local device or file, alternating with the target, and report the difference")
@@ -216,7 +206,7 @@ void add_nvme(CLI::App& app, Words& words) {
   nvme->add_option("--stride", words.stride,
                    "use only offsets that are multiples of this, to spread little data over a large volume (--size)")
       ->type_name("SIZE");
-  nvme->add_flag("--one-pass", words.one_pass, "use each offset once, in order, instead of running for --seconds")
+  nvme->add_flag("--one-pass", words.base.one_pass, "use each offset once, in order, instead of running for --seconds")
       ->excludes("--against-local");
 }
 

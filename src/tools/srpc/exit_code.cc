@@ -19,4 +19,9 @@ int report(const char* program, const Failure& failure, bool json) {
   return static_cast<int>(failure.exit);
 }
 
+int wrong_usage(const char* program, const Error& error) {
+  fmt::print(stderr, "{0}: {1}; try {0} --help\n", program, printable(error.message()));
+  return static_cast<int>(Exit::usage);
+}
+
 }  // namespace cairn::srpc::tools

@@ -29,5 +29,7 @@ inline Failure cannot_write(const std::string& what) { return {Exit::failed, "io
 
 // On standard error, as JSON when `json`. Gives the exit code.
 int report(const char* program, const Failure& failure, bool json);
+// The same for a wrong argument, never as JSON.
+int wrong_usage(const char* program, const Error& error);
 
 }  // namespace cairn::srpc::tools

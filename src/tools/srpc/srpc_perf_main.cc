@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "base/log.h"
-#include "base/printable.h"
 #include "base/units.h"
 #include "base/usage_error.h"
 #include "base/version.h"
+#include "tools/srpc/command_support.h"
 #include "tools/srpc/options.h"
 #include "tools/srpc/perf_commands.h"
 #include "tools/srpc/target.h"
@@ -136,34 +136,24 @@ Result<ClientPlan> plan_of(const Words& words) {
   return plan;
 }
 
-int wrong_usage(const Error& error) {
-  fmt::print(stderr, "srpc-perf: {}; try srpc-perf --help\n", printable(error.message()));
-  return static_cast<int>(Exit::usage);
-}
-
 struct ServerWords {
-  std::string listen = "127.0.0.1";
-  uint32_t poll_groups = 1;
+  ServerPlan plan{.listen = "127.0.0.1"};  // has the options that need no parsing
   std::string mode = "automatic";
   std::string memory = "128MiB";
   std::string key_file;
-  bool tls = false;
   bool tcp_only = false;
   std::string rdma = "auto";
-  uint32_t rdma_shared_slots = 0;
-  bool rdma_cm = false;
-  std::vector<std::string> replicas;
-  bool print_address = false;
 };
 
 CLI::App* add_server(CLI::App& app, ServerWords& words) {
   auto* command = app.add_subcommand("server", "run a benchmark server until Ctrl-C");
   command
-      ->add_option("--listen", words.listen,
+      ->add_option("--listen", words.plan.listen,
                    "listen address (127.0.0.1:7410); port 0: any free port. Without --key-file, anyone who reaches it "
                    "can use it")
       ->type_name("HOST[:PORT]");
-  add_number_option(*command, "--poll-groups", words.poll_groups, 1, 256, "number of reactors, one thread each (1)");
+  add_number_option(*command, "--poll-groups", words.plan.poll_groups, 1, 256,
+                    "number of reactors, one thread each (1)");
   command
       ->add_option("--mode", words.mode,
                    "how the reactors wait: performance polls, economy sleeps, automatic switches by load (automatic)")
@@ -176,47 +166,43 @@ CLI::App* add_server(CLI::App& app, ServerWords& words) {
   command->add_flag("--tcp-only", words.tcp_only, "disable shared memory and RDMA");
   command->add_option("--rdma", words.rdma, "auto: use RDMA if it works; on: also log why it doesn't; off (auto)")
       ->type_name("WHEN");
-  command->add_flag("--tls", words.tls, "require TLS on TCP connections; needs --key-file");
-  add_list_option(*command, "--replicas", words.replicas, "HOST[:PORT],...",
+  command->add_flag("--tls", words.plan.tls, "require TLS on TCP connections; needs --key-file");
+  add_list_option(*command, "--replicas", words.plan.replicas, "HOST[:PORT],...",
                   "other srpc-perf servers to forward replicated writes to, over the client's transport");
-  add_number_option(*command, "--rdma-shared-slots", words.rdma_shared_slots, 0, 32768,
+  add_number_option(*command, "--rdma-shared-slots", words.plan.rdma_shared_slots, 0, 32768,
                     "receive buffers shared by all RDMA clients of a poll group (0: each has 32 of its own)");
-  command->add_flag("--rdma-cm", words.rdma_cm, "connect through librdmacm on RoCE too, as on iWARP");
-  command->add_flag("--print-address", words.print_address, "print only the listen address, for scripts");
+  command->add_flag("--rdma-cm", words.plan.rdma_managed, "connect through librdmacm on RoCE too, as on iWARP");
+  command->add_flag("--print-address", words.plan.print_address, "print only the listen address, for scripts");
   return command;
 }
 
 Result<ServerPlan> plan_of(const ServerWords& words) {
-  ServerPlan plan{.listen = words.listen, .poll_groups = words.poll_groups};
+  ServerPlan plan = words.plan;
   TRY(plan.mode, parse_mode(words.mode));
   TRY(const uint64_t memory, parse_size(words.memory));
   constexpr uint64_t kStep = uint64_t{2} << 20;
   if (memory < 4 * kStep) return Error(Errc::invalid_argument, "--memory: must be at least 8MiB");
   plan.memory = memory / kStep * kStep;
   TRY(plan.keys, read_key_ring(words.key_file));
-  TRY(tls_keys_of(words.tls, plan.keys));
-  plan.tls = words.tls;
+  TRY(tls_keys_of(words.plan.tls, plan.keys));
   plan.shared_memory = !words.tcp_only;
   if (words.rdma != "auto" && words.rdma != "on" && words.rdma != "off") {
     return Error(Errc::invalid_argument, "--rdma: must be auto, on or off");
   }
   plan.rdma = words.rdma != "off" && !words.tcp_only;
   plan.rdma_expected = words.rdma == "on";
-  plan.rdma_shared_slots = words.rdma_shared_slots;
-  plan.rdma_managed = words.rdma_cm;
-  plan.replicas = words.replicas;
-  plan.print_address = words.print_address;
   return plan;
 }
 
 int load_at_rates(LoadPlan plan, const ClientPlan& client, const std::vector<std::string>& modes) {
   plan.client = client;
   if (client.ways.size() != 1 || client.sizes.size() != 1 || client.depths.size() != 1) {
-    return wrong_usage(Error(Errc::invalid_argument, "load takes one --transport, one --size and one --depth"));
+    return wrong_usage(kPerfProgram,
+                       Error(Errc::invalid_argument, "load takes one --transport, one --size and one --depth"));
   }
   for (const std::string& mode : modes) {
     const auto parsed = parse_mode(mode);
-    if (!parsed) return wrong_usage(parsed.error());
+    if (!parsed) return wrong_usage(kPerfProgram, parsed.error());
     plan.modes.push_back(*parsed);
   }
   std::ranges::sort(plan.rates);
@@ -281,15 +267,15 @@ int run(int argc, char** argv) {
   log::setup(log::Level::warn, log::Format::text);
   if (*server) {
     const auto plan = plan_of(server_words);
-    return plan ? run_server(*plan) : wrong_usage(plan.error());
+    return plan ? run_server(*plan) : wrong_usage(kPerfProgram, plan.error());
   }
   const auto plan = plan_of(*client ? client_words : *load ? load_words : sweep_words);
-  if (!plan) return wrong_usage(plan.error());
+  if (!plan) return wrong_usage(kPerfProgram, plan.error());
   if (*client) return run_client(*plan);
   if (*load) return load_at_rates(load_plan, *plan, modes);
   sweep_plan.client = *plan;
   const auto bulk = parse_payload(bulk_size);
-  if (!bulk) return wrong_usage(bulk.error());
+  if (!bulk) return wrong_usage(kPerfProgram, bulk.error());
   sweep_plan.bulk_size = *bulk;
   return run_sweep(sweep_plan);
 }

@@ -11,7 +11,6 @@
 
 #include "base/id.h"
 #include "base/log.h"
-#include "base/printable.h"
 #include "base/units.h"
 #include "base/usage_error.h"
 #include "base/version.h"
@@ -173,11 +172,6 @@ int run_plan(const Plan& plan) {
   return static_cast<int>(Exit::ok);
 }
 
-int wrong_usage(const Error& error) {
-  fmt::print(stderr, "srpc-ping: {}; try srpc-ping --help\n", printable(error.message()));
-  return static_cast<int>(Exit::usage);
-}
-
 int run(int argc, char** argv) {
   CLI::App app("srpc-ping: check an SRPC server, and show its limits and round-trip time", "srpc-ping");
   app.footer(kFooter);
@@ -217,7 +211,7 @@ int run(int argc, char** argv) {
     TRY(tls_keys_of(plan.tls, plan.keys));
     return {};
   };
-  if (const auto completed = complete_plan(); !completed) return wrong_usage(completed.error());
+  if (const auto completed = complete_plan(); !completed) return wrong_usage(kProgram, completed.error());
   plan.poll_group = poll_group.value_or(kAnyPollGroup);
   log::setup(log::Level::warn, log::Format::text);
   return run_plan(plan);
