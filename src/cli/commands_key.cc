@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "cli/commands.h"
+#include "cli/noun.h"
 #include "cli/objects/object_settings.h"
 #include "cli/users/options.h"
 
@@ -47,14 +48,14 @@ std::string render_keys(const json& answer, const Style& style) {
 }
 
 void add_key_commands(CLI::App& app, Action& chosen) {
-  auto* key = add_noun(
-      app, "key", "create, list and remove access keys for S3 clients",
+  const Noun noun(
+      app, chosen, "key", "/v1/keys", "the access key", "create, list and remove access keys for S3 clients",
       "Examples:\n  cairn key create --user alice --note 'backups of host a'\n  cairn --json key create --user alice | "
       "jq -r "
       ".secret_key\n"
       "  cairn key remove CAXXXXXXXXXXXXXXXXXX");
 
-  add_get_command(*key, chosen, "list", "list all access keys, without their secrets", "/v1/keys", &render_keys);
+  noun.add("list", "list all access keys, without their secrets", noun.list(&render_keys));
 
   struct Values {
     std::string access_key;
@@ -65,7 +66,8 @@ void add_key_commands(CLI::App& app, Action& chosen) {
     KeyLimits limits;
   };
   const auto values = std::make_shared<Values>();
-  auto* create = key->add_subcommand("create", "create an access key; the key and the secret are random unless given");
+  auto* create =
+      noun.app().add_subcommand("create", "create an access key; the key and the secret are random unless given");
   create->add_option("--access-key", values->access_key, "the access key")->type_name("KEY");
   create->add_option("--secret-key", values->secret_key, "the secret key")->type_name("SECRET");
   create->add_option("--note", values->note, "a description of the key's purpose")->type_name("TEXT");
@@ -85,12 +87,8 @@ void add_key_commands(CLI::App& app, Action& chosen) {
     return show(s, s.client.post("/v1/keys", body), &render_new_key);
   });
 
-  const auto name = std::make_shared<std::string>();
-  auto* remove = key->add_subcommand("remove", "remove an access key; no gateway accepts it afterwards");
-  remove->add_option("key", *name, "the access key")->required()->type_name("KEY");
-  on_command(remove, chosen, [name](Session& s) {
-    return show(s, s.client.remove("/v1/keys/" + percent_encode(*name)), saying("deleted access key {}", "deleted"));
-  });
+  noun.add_named("remove", "remove an access key; no gateway accepts it afterwards",
+                 noun.remove(saying("deleted access key {}", "deleted")), "key", "KEY");
 }
 
 }  // namespace cairn::cli

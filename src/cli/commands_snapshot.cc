@@ -9,6 +9,7 @@
 
 #include "base/units.h"
 #include "cli/commands.h"
+#include "cli/noun.h"
 #include "cli/volumes/connected_hosts.h"
 
 namespace cairn::cli {
@@ -120,8 +121,9 @@ std::string render_snapshots(const json& answer, const Style& style) {
 }
 
 void add_snapshot_commands(CLI::App& app, Action& chosen) {
-  auto* snapshot = add_noun(
-      app, "snapshot", "create, list, remove and roll back volume snapshots",
+  const Noun noun(
+      app, chosen, "snapshot", "/v1/snapshots", "the volume's name and the snapshot's name, joined by '@'",
+      "create, list, remove and roll back volume snapshots",
       "Examples:\n"
       "  cairn snapshot create vm1@monday             snapshot a volume in use; no data is copied\n"
       "  cairn snapshot create data,log@monday        snapshot two volumes atomically\n"
@@ -130,37 +132,29 @@ void add_snapshot_commands(CLI::App& app, Action& chosen) {
       "A snapshot is crash-consistent. To include data that is still in the host's cache, run sync or fsfreeze on the\n"
       "host first.");
 
-  // Options are written by the parser after this function has returned, so their values live with the callbacks.
-  const auto name = std::make_shared<std::string>();
-  const auto add_named = [&](const char* command, const char* help) {
-    auto* sub = snapshot->add_subcommand(command, help);
-    sub->add_option("snapshot", *name, "the volume's name and the snapshot's name, joined by '@'")
-        ->required()
-        ->type_name("VOLUME@SNAPSHOT");
-    return sub;
+  const auto add_named = [&](const char* command, const char* help,
+                             Printed (*run)(const Session&, const std::string&)) {
+    const auto action = [noun, run](Session& s) { return run(s, noun.name()); };
+    return noun.add_named(command, help, action, "snapshot", "VOLUME@SNAPSHOT");
   };
 
-  on_command(add_named("create", "snapshot a volume, or several atomically: vol1,vol2@monday"), chosen,
-             [name](Session& s) { return create(s, *name); });
+  add_named("create", "snapshot a volume, or several atomically: vol1,vol2@monday", &create);
 
-  auto* list = snapshot->add_subcommand("list", "list the snapshots of all volumes, or of one");
-  list->add_option("volume", *name, "list only this volume's snapshots")->type_name("VOLUME");
-  on_command(list, chosen, [name](Session& s) {
-    const std::string query = name->empty() ? "" : "?volume=" + percent_encode(*name);
+  auto* list = noun.add("list", "list the snapshots of all volumes, or of one", [noun](Session& s) {
+    const std::string query = noun.name().empty() ? "" : "?volume=" + percent_encode(noun.name());
     return show(s, s.client.get("/v1/snapshots" + query), &render_snapshots);
   });
+  list->add_option("volume", noun.name(), "list only this volume's snapshots")->type_name("VOLUME");
 
-  on_command(add_named("remove", "remove a snapshot, or several: vol1,vol2@monday; clones are not affected"), chosen,
-             [name](Session& s) { return remove_snapshots(s, *name); });
+  add_named("remove", "remove a snapshot, or several: vol1,vol2@monday; clones are not affected", &remove_snapshots);
 
-  auto* rollback = add_named("rollback", "roll a volume back to a snapshot; all later writes are lost");
+  auto* rollback = add_named("rollback", "roll a volume back to a snapshot; all later writes are lost", &roll_back);
   rollback->footer(
       "Unmount the volume on all hosts first: stale data in a host's cache would corrupt the file system. To keep the\n"
       "current contents, take another snapshot first.\n\n"
       "The volume returns to the size of the snapshot. Several volumes (data,log@monday) are rolled back one by one, "
       "not\n"
       "atomically: use none of them until the command has succeeded.");
-  on_command(rollback, chosen, [name](Session& s) { return roll_back(s, *name); });
 }
 
 }  // namespace cairn::cli

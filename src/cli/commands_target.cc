@@ -14,8 +14,6 @@
 namespace cairn::cli {
 namespace {
 
-std::string path_of(const std::string& target) { return "/v1/targets/" + percent_encode(target); }
-
 std::string volumes_of(const json& target) {
   std::string out;
   for (const auto& volume : list_of(target, "volumes")) {
@@ -58,12 +56,8 @@ std::string render_target(const json& target, const Style& style) {
 }
 
 struct Options {
-  std::string target;
-  std::string volume;
   uint32_t number = 0;
-  bool exclusive = false;
   bool closed = false;
-  std::string host;
   // Not given: it stays as it is.
   std::optional<std::string> secret;
   std::optional<std::string> target_secret;
@@ -95,16 +89,16 @@ std::string note_of_listener(const Session& session, const std::string& host) {
   return "";
 }
 
-std::expected<std::string, Failure> admit_host(const Session& session, const Options& options) {
+Printed admit_host(const Session& session, const Noun& noun, const Options& options) {
   SystemRng rng;
-  const std::string host(trim_blanks(options.host));
+  const std::string host(trim_blanks(noun.body().value("host", "")));
   const std::string secret = options.new_secret ? new_host_secret(host, rng) : "";
   const std::string tls_key = options.new_tls_key ? new_tls_key(rng) : "";
   json body = {{"host", host}};
   if (options.new_secret || options.secret) body["secret"] = options.secret.value_or(secret);
   if (options.target_secret) body["target_secret"] = *options.target_secret;
   if (options.new_tls_key || options.tls_key) body["tls_key"] = options.tls_key.value_or(tls_key);
-  auto answer = session.client.post(path_of(options.target) + "/admit", body);
+  auto answer = session.client.post(noun.path() + "/admit", body);
   if (answer && session.json) {
     if (options.new_secret) (*answer)["secret"] = secret;
     if (options.new_tls_key) (*answer)["tls_key"] = tls_key;
@@ -118,10 +112,10 @@ std::expected<std::string, Failure> admit_host(const Session& session, const Opt
   return *shown + note_of_listener(session, host);
 }
 
-std::expected<std::string, Failure> detach_volume(const Session& session, const Options& options) {
-  const std::string path = path_of(options.target);
-  TRY(confirm_if_in_use(session, {path}, fmt::format("Take volume {} away from them?", options.volume)));
-  return show(session, session.client.post(path + "/detach", {{"volume", options.volume}}), &render_target);
+Printed detach_volume(Session& session, const Noun& noun) {
+  const std::string question = fmt::format("Take volume {} away from them?", noun.body().value("volume", ""));
+  TRY(confirm_if_in_use(session, {noun.path()}, question));
+  return noun.post("/detach", &render_target)(session);
 }
 
 constexpr const char* kTargetFooter =
@@ -169,84 +163,68 @@ std::string render_targets(const json& answer, const Style& style) {
 }
 
 void add_target_commands(CLI::App& app, Action& chosen) {
-  auto* target =
-      add_noun(app, "target", "manage NVMe subsystems, iSCSI targets and their host access lists", kTargetFooter);
+  const Noun noun(app, chosen, "target", "/v1/targets", "the target's name",
+                  "manage NVMe subsystems, iSCSI targets and their host access lists", kTargetFooter);
 
   // Options are written by the parser after this function has returned, so their values live with the callbacks.
   const auto options = std::make_shared<Options>();
-  const auto add_named = [&](const char* command, const char* help) {
-    auto* sub = target->add_subcommand(command, help);
-    sub->add_option("target", options->target, "the target's name")->required()->type_name("TARGET");
-    return sub;
+  const auto add_named = [&](const char* command, const char* help, Action action) {
+    return noun.add_named(command, help, std::move(action), "target", "TARGET");
   };
   const auto add_volume = [&](CLI::App* sub) {
-    sub->add_option("volume", options->volume, "the volume's name")->required()->type_name("VOLUME");
+    add_member_option(*sub, "volume", noun.body(), "volume", "the volume's name")->required()->type_name("VOLUME");
   };
   const auto add_host = [&](CLI::App* sub) {
-    sub->add_option("host", options->host, "the host's NQN or IQN")->required()->type_name("HOST");
-  };
-  // Asks for /v1/targets/TARGET/`what` and shows the target as it is then.
-  const auto change = [&](CLI::App* sub, const char* what, json (*body)(const Options&)) {
-    on_command(sub, chosen, [options, what, body](Session& s) {
-      return show(s, s.client.post(path_of(options->target) + what, body(*options)), &render_target);
-    });
+    add_member_option(*sub, "host", noun.body(), "host", "the host's NQN or IQN")->required()->type_name("HOST");
   };
 
-  add_get_command(*target, chosen, "list", "list all targets with their volumes", "/v1/targets", &render_targets);
+  noun.add("list", "list all targets with their volumes", noun.list(&render_targets));
 
   constexpr const char* kClosedHelp = "refuse all hosts while the access list is empty";
-  auto* create = add_named("create", "create a target");
-  create->add_flag("--closed", options->closed, kClosedHelp);
-  on_command(create, chosen, [options](Session& s) {
-    json body = {{"name", options->target}};
-    if (options->closed) body["closed"] = true;
-    return show(s, s.client.post("/v1/targets", body), &render_target);
-  });
+  auto* create = add_named("create", "create a target", noun.create(&render_target));
+  add_member_flag(*create, "--closed", noun.body(), "closed", kClosedHelp);
 
-  auto* update = add_named("update", "close a target, or open it");
+  auto* update = add_named("update", "close a target, or open it", [noun, options](Session& s) {
+    return show(s, s.client.post(noun.path() + "/update", json{{"closed", options->closed}}), &render_target);
+  });
   update
       ->add_flag("--closed,!--open", options->closed,
                  fmt::format("{}, or allow root on the node's machine", kClosedHelp))
       ->required();
-  change(update, "/update", [](const Options& o) { return json{{"closed", o.closed}}; });
 
-  on_command(add_named("show", "show a target, its access list and the connected hosts"), chosen,
-             [options](Session& s) { return show(s, s.client.get(path_of(options->target)), &render_target); });
-
-  on_command(add_named("remove", "remove a target; its volumes are kept"), chosen, [options](Session& s) -> Printed {
-    TRY(confirm_if_in_use(s, {path_of(options->target)}, fmt::format("Remove target {}?", options->target)));
-    return show(s, s.client.remove(path_of(options->target)), saying("removed target {}", "deleted"));
+  add_named("show", "show a target, its access list and the connected hosts", noun.get(&render_target));
+  add_named("remove", "remove a target; its volumes are kept", [noun](Session& s) -> Printed {
+    TRY(confirm_if_in_use(s, {noun.path()}, fmt::format("Remove target {}?", noun.name())));
+    return noun.remove(saying("removed target {}", "deleted"))(s);
   });
 
-  auto* attach = add_named("attach", "export a volume on a target; a volume may be on several targets");
+  auto* attach = add_named("attach", "export a volume on a target; a volume may be on several targets",
+                           [noun, options](Session& s) {
+                             noun.body()["number"] = options->number;
+                             return noun.post("/attach", &render_target)(s);
+                           });
   add_volume(attach);
   attach
       ->add_option("--number", options->number,
                    "the NVMe namespace ID, from 1 (LUN 0) to 1024; default: the volume's previous one, else the lowest "
                    "that no volume has had recently")
       ->type_name("N");
-  attach->add_flag("--exclusive", options->exclusive,
-                   "fail if the volume is on another target, and keep it off all others");
-  change(attach, "/attach", [](const Options& o) {
-    json body = {{"volume", o.volume}, {"number", o.number}};
-    if (o.exclusive) body["exclusive"] = true;
-    return body;
-  });
+  add_member_flag(*attach, "--exclusive", noun.body(), "exclusive",
+                  "fail if the volume is on another target, and keep it off all others");
 
-  auto* detach = add_named("detach", "stop exporting a volume on a target; hosts lose access at once");
+  auto* detach = add_named("detach", "stop exporting a volume on a target; hosts lose access at once",
+                           [noun](Session& s) { return detach_volume(s, noun); });
   add_volume(detach);
-  on_command(detach, chosen, [options](Session& s) { return detach_volume(s, *options); });
 
   auto* admit = add_named(
-      "admit",
-      "allow a host to use a target, or change its secrets; once a host is listed, unlisted hosts are refused");
+      "admit", "allow a host to use a target, or change its secrets; once a host is listed, unlisted hosts are refused",
+      [noun, options](Session& s) { return admit_host(s, noun, *options); });
   add_host(admit);
   add_secret_options(admit, options);
-  on_command(admit, chosen, [options](Session& s) { return admit_host(s, *options); });
 
-  auto* expel = add_named("expel", "revoke a host's access; revoking the last one closes the target");
+  auto* expel = add_named("expel", "revoke a host's access; revoking the last one closes the target",
+                          noun.post("/expel", &render_target));
   add_host(expel);
-  change(expel, "/expel", [](const Options& o) { return json{{"host", o.host}}; });
 }
 
 }  // namespace cairn::cli

@@ -29,9 +29,10 @@ CLI::App* Noun::add(const char* verb, const char* help, Action action) const {
   });
 }
 
-CLI::App* Noun::add_named(const char* verb, const char* help, Action action) const {
+CLI::App* Noun::add_named(const char* verb, const char* help, Action action, const char* argument,
+                          const char* type_name) const {
   CLI::App* const command = add(verb, help, std::move(action));
-  command->add_option("name", name(), state_->name_help)->required()->type_name("NAME");
+  command->add_option(argument, name(), state_->name_help)->required()->type_name(type_name);
   return command;
 }
 

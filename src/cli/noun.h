@@ -29,8 +29,9 @@ class Noun {
   std::string path() const;
 
   CLI::App* add(const char* verb, const char* help, Action action) const;
-  // Its first argument is the name.
-  CLI::App* add_named(const char* verb, const char* help, Action action) const;
+  // Its first argument is the name, which the help calls `argument` and `type_name`.
+  CLI::App* add_named(const char* verb, const char* help, Action action, const char* argument = "name",
+                      const char* type_name = "NAME") const;
 
   Action list(Render render) const { return show_at(state_->collection, std::move(render)); }
   // Posts the body with the name.

@@ -14,11 +14,7 @@ struct ServeOptions {
   std::vector<std::string> nodes;
   std::string key_file;
   std::string qemu_version;
-  bool read_only = false;
-  bool incoming = false;
-  bool migration = false;
-  bool no_rdma = false;
-  bool tls = false;
+  std::vector<std::string> flags;
 };
 
 Printed serve_volume(const Session& session, const Locate& locate, ServeOptions options) {
@@ -27,11 +23,7 @@ Printed serve_volume(const Session& session, const Locate& locate, ServeOptions 
   for (const std::string& node : options.nodes) words.insert(words.end(), {"--node", node});
   if (!options.group.empty()) words.insert(words.end(), {"--group", options.group});
   if (!options.qemu_version.empty()) words.insert(words.end(), {"--qemu-version", options.qemu_version});
-  if (options.read_only) words.emplace_back("--read-only");
-  if (options.incoming) words.emplace_back("--incoming");
-  if (options.migration) words.emplace_back("--migration");
-  if (options.no_rdma) words.emplace_back("--no-rdma");
-  if (options.tls) words.emplace_back("--tls");
+  words.insert(words.end(), options.flags.begin(), options.flags.end());
   if (session.json) words.emplace_back("--json");
   words.insert(words.end(), {"--", options.name});
   return become(words);
@@ -53,22 +45,22 @@ void add_serve_command(CLI::App& volume, Action& chosen, Locate locate) {
       ->type_name("HOST[:PORT]")
       ->allow_extra_args(false)
       ->needs(key_file);
-  serve->add_flag("--read-only", options->read_only, "refuse all changes; several such daemons can share a volume");
+  const auto pass_on = [&](const char* flag, const char* help) {
+    return serve->add_flag_callback(flag, [options, flag] { options->flags.emplace_back(flag); }, help);
+  };
+  pass_on("--read-only", "refuse all changes; several such daemons can share a volume");
   serve
       ->add_option("--qemu-version", options->qemu_version,
                    "print the options for this QEMU; default: the installed one")
       ->type_name("X.Y");
-  serve->add_flag("--tls", options->tls, "encrypt the connections, also if the nodes don't insist");
+  pass_on("--tls", "encrypt the connections, also if the nodes don't insist");
   auto* migration =
-      serve->add_flag("--migration", options->migration,
-                      "let QEMU migrate or save the guest, which then must not suspend; implied by --incoming");
+      pass_on("--migration", "let QEMU migrate or save the guest, which then must not suspend; implied by --incoming");
   auto* no_migration =
       serve->add_flag("--no-migration")->description("make QEMU refuse both (default)")->excludes(migration);
-  serve
-      ->add_flag("--incoming", options->incoming,
-                 "wait for a guest that migrates here, while another daemon has the volume")
+  pass_on("--incoming", "wait for a guest that migrates here, while another daemon has the volume")
       ->excludes(no_migration);
-  serve->add_flag("--no-rdma", options->no_rdma, "use TCP, also if this machine has an RDMA device");
+  pass_on("--no-rdma", "use TCP, also if this machine has an RDMA device");
   serve->footer(
       "It prints the options for QEMU and libvirt, and stays in the foreground. The guest waits while it restarts.\n"
       "For another machine, see 'cairn client-key create'. The key decides, so host access lists don't apply.\n\n"
