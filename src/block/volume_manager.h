@@ -24,7 +24,8 @@
 // it, its own node's too. It leaves the volumes paused and resigns where a single node's would let hosts go on in
 // doubt.
 //
-// This class starts and stops the parts in manager/, and passes each call to one of them. README.md has their map.
+// This class starts and stops the parts in manager/, and turns an administrator's calls into editors of the catalog.
+// README.md has a map of the parts.
 #pragma once
 
 #include <functional>
@@ -49,8 +50,6 @@
 #include "block/manager/number_guard.h"
 #include "block/manager/requests.h"
 #include "block/manager/staged_volumes.h"
-#include "block/manager/target_edits.h"
-#include "block/manager/volume_edits.h"
 #include "block/manager/volume_resizer.h"
 #include "block/placement/current_leader.h"
 #include "block/placement/volume_widths.h"
@@ -201,6 +200,7 @@ class VolumeManager final : public CatalogKeeper {
 
   Loop& loop_;
   client::Client& client_;
+  const WallClock& wall_;
   // Whoever needs both locks takes them in this order.
   Semaphore resize_lock_;
   Semaphore change_lock_;
@@ -213,9 +213,7 @@ class VolumeManager final : public CatalogKeeper {
   HostAdmission admission_;
   ChangeQueue changes_;
   VolumeWidths widths_;
-  VolumeEdits volumes_;
   StagedVolumes staged_;
-  TargetEdits targets_;
   InitiatorEdits initiators_;
   VolumeResizer resizer_;
   LayerCleaner cleaner_;

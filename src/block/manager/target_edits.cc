@@ -1,5 +1,8 @@
-#include "block/manager/target_edits.h"
-
+// VolumeManager: an administrator's changes to targets and host access lists. volume_manager.h describes the calls.
+//
+// Invariants:
+// - A change that may revoke a host's access drains the affected volumes before it succeeds.
+// - An exclusively attached volume is on no other target.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -11,6 +14,7 @@
 #include "block/targets/member_numbers.h"
 #include "block/targets/target_names.h"
 #include "control/cluster_map.h"
+#include "block/volume_manager.h"
 
 namespace cairn::block {
 namespace {
@@ -47,7 +51,7 @@ Result<void> check_exclusion(const Catalog& catalog, const VolumeRecord& volume,
 
 }  // namespace
 
-Task<Result<void>> TargetEdits::create_target(std::string name, TargetSettings settings, CallContext context) {
+Task<Result<void>> VolumeManager::create_target(std::string name, TargetSettings settings, CallContext context) {
   const Id128 id = Id128::random(loop_.rng());
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -61,7 +65,7 @@ Task<Result<void>> TargetEdits::create_target(std::string name, TargetSettings s
       context);
 }
 
-Task<Result<void>> TargetEdits::restore_target(TargetRecord saved, CallContext context) {
+Task<Result<void>> VolumeManager::restore_target(TargetRecord saved, CallContext context) {
   for (const auto& [number, volume] : saved.members) saved.retired.push_back({.number = number});
   saved.members.clear();
   saved.exclusive.clear();
@@ -74,7 +78,7 @@ Task<Result<void>> TargetEdits::restore_target(TargetRecord saved, CallContext c
       context);
 }
 
-Task<Result<void>> TargetEdits::update_target(std::string name, Revise<TargetSettings> revise, CallContext context) {
+Task<Result<void>> VolumeManager::update_target(std::string name, Revise<TargetSettings> revise, CallContext context) {
   return changes_.change(
       [name = std::move(name), revise = std::move(revise)](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord target, find_target(edit.next(), name));
@@ -89,7 +93,7 @@ Task<Result<void>> TargetEdits::update_target(std::string name, Revise<TargetSet
       context);
 }
 
-Task<Result<void>> TargetEdits::remove_target(std::string name, CallContext context) {
+Task<Result<void>> VolumeManager::remove_target(std::string name, CallContext context) {
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(const TargetRecord target, find_target(edit.next(), name));
@@ -100,7 +104,7 @@ Task<Result<void>> TargetEdits::remove_target(std::string name, CallContext cont
       context);
 }
 
-Task<Result<void>> TargetEdits::attach(std::string target, std::string volume, Attachment how, CallContext context) {
+Task<Result<void>> VolumeManager::attach(std::string target, std::string volume, Attachment how, CallContext context) {
   const std::set<uint32_t> stale = co_await numbers_.prepare_attachment(target, context.cancel);
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -120,7 +124,7 @@ Task<Result<void>> TargetEdits::attach(std::string target, std::string volume, A
       context);
 }
 
-Task<Result<void>> TargetEdits::detach(std::string target, std::string volume, CallContext context) {
+Task<Result<void>> VolumeManager::detach(std::string target, std::string volume, CallContext context) {
   Result<void> found;
   CO_TRY(co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -131,7 +135,7 @@ Task<Result<void>> TargetEdits::detach(std::string target, std::string volume, C
   co_return found;
 }
 
-Task<Result<void>> TargetEdits::admit_host(std::string target, std::string name, Revise<HostEntry> revise,
+Task<Result<void>> VolumeManager::admit_host(std::string target, std::string name, Revise<HostEntry> revise,
                                            CallContext context) {
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
@@ -160,7 +164,7 @@ Task<Result<void>> TargetEdits::admit_host(std::string target, std::string name,
       context);
 }
 
-Task<Result<void>> TargetEdits::expel_host(std::string target, std::string host, CallContext context) {
+Task<Result<void>> VolumeManager::expel_host(std::string target, std::string host, CallContext context) {
   bool found = false;
   CO_TRY(co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {

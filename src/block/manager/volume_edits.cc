@@ -1,5 +1,8 @@
-#include "block/manager/volume_edits.h"
-
+// VolumeManager: an administrator's changes to volumes and snapshots. volume_manager.h describes the calls.
+//
+// Invariants:
+// - Each call is one change of the catalog, and pauses every volume that gets another layer.
+// - Ids and times are chosen outside the editors, which may run twice.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -11,6 +14,7 @@
 #include "block/targets/member_numbers.h"
 #include "control/cluster_map.h"
 #include "control/pool_names.h"
+#include "block/volume_manager.h"
 
 namespace cairn::block {
 namespace {
@@ -72,7 +76,7 @@ Result<void> make_clone(CatalogEdit& edit, const NewVolume& wanted, VolumeRecord
 
 }  // namespace
 
-Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
+Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) {
   const std::set<uint32_t> stale = co_await numbers_.prepare_attachment(wanted.target.value_or(""), context.cancel);
   const Id128 id = Id128::random(loop_.rng());
   const Id128 target_id = Id128::random(loop_.rng());
@@ -114,7 +118,7 @@ Task<Result<void>> VolumeEdits::create(NewVolume wanted, CallContext context) {
   co_return created;
 }
 
-Task<Result<void>> VolumeEdits::accept_loss(std::string name, CallContext context) {
+Task<Result<void>> VolumeManager::accept_loss(std::string name, CallContext context) {
   return changes_.change(
       [this, name = std::move(name)](CatalogEdit& edit) -> Result<void> {
         TRY(const VolumeRecord volume, find_volume(edit.next(), name));
@@ -123,7 +127,7 @@ Task<Result<void>> VolumeEdits::accept_loss(std::string name, CallContext contex
       context);
 }
 
-Task<Result<void>> VolumeEdits::rename(std::string name, std::string to, CallContext context) {
+Task<Result<void>> VolumeManager::rename(std::string name, std::string to, CallContext context) {
   return changes_.change(
       [name = std::move(name), to = std::move(to)](CatalogEdit& edit) -> Result<void> {
         TRY(check_name("volume", to));
@@ -139,7 +143,7 @@ Task<Result<void>> VolumeEdits::rename(std::string name, std::string to, CallCon
       context);
 }
 
-Task<Result<void>> VolumeEdits::limit(std::string name, Revise<Limits> revise, CallContext context) {
+Task<Result<void>> VolumeManager::limit(std::string name, Revise<Limits> revise, CallContext context) {
   return changes_.change(
       [name = std::move(name), revise = std::move(revise)](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
@@ -151,7 +155,7 @@ Task<Result<void>> VolumeEdits::limit(std::string name, Revise<Limits> revise, C
       context);
 }
 
-Task<Result<void>> VolumeEdits::label(std::string name, Revise<ResourceLabels> revise, CallContext context) {
+Task<Result<void>> VolumeManager::label(std::string name, Revise<ResourceLabels> revise, CallContext context) {
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord volume, find_volume(edit.next(), name));
@@ -162,7 +166,7 @@ Task<Result<void>> VolumeEdits::label(std::string name, Revise<ResourceLabels> r
       context);
 }
 
-Task<Result<void>> VolumeEdits::remove(std::string name, bool with_snapshots, CallContext context) {
+Task<Result<void>> VolumeManager::remove(std::string name, bool with_snapshots, CallContext context) {
   return changes_.change(
       [name = std::move(name), with_snapshots](CatalogEdit& edit) -> Result<void> {
         TRY(const VolumeRecord volume, find_removable_volume(edit.next(), name));
@@ -189,7 +193,7 @@ Task<Result<void>> VolumeEdits::remove(std::string name, bool with_snapshots, Ca
       context);
 }
 
-Task<Result<void>> VolumeEdits::snapshot(std::vector<std::string> volumes, NewSnapshot snapshot, CallContext context) {
+Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, NewSnapshot snapshot, CallContext context) {
   const int64_t now = wall_.unix_ns();
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -217,7 +221,7 @@ Task<Result<void>> VolumeEdits::snapshot(std::vector<std::string> volumes, NewSn
       context);
 }
 
-Task<Result<void>> VolumeEdits::label_snapshot(std::string volume, std::string snapshot, Revise<ResourceLabels> revise,
+Task<Result<void>> VolumeManager::label_snapshot(std::string volume, std::string snapshot, Revise<ResourceLabels> revise,
                                                CallContext context) {
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -230,7 +234,7 @@ Task<Result<void>> VolumeEdits::label_snapshot(std::string volume, std::string s
       context);
 }
 
-Task<Result<void>> VolumeEdits::remove_snapshot(std::string volume, std::string snapshot, CallContext context) {
+Task<Result<void>> VolumeManager::remove_snapshot(std::string volume, std::string snapshot, CallContext context) {
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(const VolumeRecord of, find_volume(edit.next(), volume));
@@ -242,7 +246,7 @@ Task<Result<void>> VolumeEdits::remove_snapshot(std::string volume, std::string 
       context);
 }
 
-Task<Result<void>> VolumeEdits::roll_back(std::string volume, std::string snapshot, CallContext context) {
+Task<Result<void>> VolumeManager::roll_back(std::string volume, std::string snapshot, CallContext context) {
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(VolumeRecord of, find_volume(edit.next(), volume));

@@ -22,6 +22,7 @@ namespace cairn::block {
 VolumeManager::VolumeManager(const Context& context)
     : loop_(context.loop),
       client_(context.client),
+      wall_(context.wall),
       resize_lock_(loop_, 1),
       change_lock_(loop_, 1),
       term_(loop_, client_),
@@ -32,9 +33,7 @@ VolumeManager::VolumeManager(const Context& context)
       admission_(loop_, client_, term_, hosts_, committer_, change_lock_),
       changes_(loop_, term_, committer_, numbers_, backup_, change_lock_, [this] { cleaner_.look(); }),
       widths_(client_, changes_, context.surveyor),
-      volumes_(loop_, client_, context.wall, changes_, numbers_, widths_),
       staged_(loop_, client_, context.wall, changes_, numbers_, widths_),
-      targets_(loop_, changes_, numbers_),
       initiators_(loop_, client_, term_, changes_, change_lock_),
       resizer_(loop_, client_, context.pool, changes_, initiators_, resize_lock_),
       cleaner_(loop_, client_, changes_, backup_) {}
@@ -180,47 +179,15 @@ std::vector<DirectClient> VolumeManager::direct_clients_of(Id128 volume) const {
   return hosts_.direct_clients_of(volume);
 }
 
-Task<Result<void>> VolumeManager::create(NewVolume wanted, CallContext context) {
-  return volumes_.create(std::move(wanted), context);
-}
 
-Task<Result<void>> VolumeManager::accept_loss(std::string name, CallContext context) {
-  return volumes_.accept_loss(std::move(name), context);
-}
 
-Task<Result<void>> VolumeManager::rename(std::string name, std::string to, CallContext context) {
-  return volumes_.rename(std::move(name), std::move(to), context);
-}
 
-Task<Result<void>> VolumeManager::limit(std::string name, Revise<Limits> revise, CallContext context) {
-  return volumes_.limit(std::move(name), std::move(revise), context);
-}
 
-Task<Result<void>> VolumeManager::label(std::string name, Revise<ResourceLabels> revise, CallContext context) {
-  return volumes_.label(std::move(name), std::move(revise), context);
-}
 
-Task<Result<void>> VolumeManager::remove(std::string name, bool with_snapshots, CallContext context) {
-  return volumes_.remove(std::move(name), with_snapshots, context);
-}
 
-Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, NewSnapshot snapshot,
-                                           CallContext context) {
-  return volumes_.snapshot(std::move(volumes), std::move(snapshot), context);
-}
 
-Task<Result<void>> VolumeManager::label_snapshot(std::string volume, std::string snapshot,
-                                                 Revise<ResourceLabels> revise, CallContext context) {
-  return volumes_.label_snapshot(std::move(volume), std::move(snapshot), std::move(revise), context);
-}
 
-Task<Result<void>> VolumeManager::remove_snapshot(std::string volume, std::string snapshot, CallContext context) {
-  return volumes_.remove_snapshot(std::move(volume), std::move(snapshot), context);
-}
 
-Task<Result<void>> VolumeManager::roll_back(std::string volume, std::string snapshot, CallContext context) {
-  return volumes_.roll_back(std::move(volume), std::move(snapshot), context);
-}
 
 Task<Result<void>> VolumeManager::resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
   CO_TRY(co_await resizer_.resize(name, bytes, may_shrink, context));
@@ -240,38 +207,13 @@ Task<Result<void>> VolumeManager::widen(std::string name, uint32_t width, CallCo
   return widths_.widen(std::move(name), width, context);
 }
 
-Task<Result<void>> VolumeManager::create_target(std::string name, TargetSettings settings, CallContext context) {
-  return targets_.create_target(std::move(name), std::move(settings), context);
-}
 
-Task<Result<void>> VolumeManager::restore_target(TargetRecord saved, CallContext context) {
-  return targets_.restore_target(std::move(saved), context);
-}
 
-Task<Result<void>> VolumeManager::update_target(std::string name, Revise<TargetSettings> revise, CallContext context) {
-  return targets_.update_target(std::move(name), std::move(revise), context);
-}
 
-Task<Result<void>> VolumeManager::remove_target(std::string name, CallContext context) {
-  return targets_.remove_target(std::move(name), context);
-}
 
-Task<Result<void>> VolumeManager::attach(std::string target, std::string volume, Attachment how, CallContext context) {
-  return targets_.attach(std::move(target), std::move(volume), how, context);
-}
 
-Task<Result<void>> VolumeManager::detach(std::string target, std::string volume, CallContext context) {
-  return targets_.detach(std::move(target), std::move(volume), context);
-}
 
-Task<Result<void>> VolumeManager::admit_host(std::string target, std::string name, Revise<HostEntry> revise,
-                                             CallContext context) {
-  return targets_.admit_host(std::move(target), std::move(name), std::move(revise), context);
-}
 
-Task<Result<void>> VolumeManager::expel_host(std::string target, std::string host, CallContext context) {
-  return targets_.expel_host(std::move(target), std::move(host), context);
-}
 
 Task<Result<void>> VolumeManager::reserve(Id128 volume, ReservationCommand command, CallContext context) {
   return initiators_.reserve(volume, std::move(command), context);
