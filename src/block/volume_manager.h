@@ -175,19 +175,13 @@ class VolumeManager final : public CatalogKeeper {
   Task<Result<void>> reserve_once(Id128 volume, ReservationCommand command, kv::Mutation receipt, CallContext context);
   Task<Result<void>> join_family(Id128 volume, Id128 relative, CallContext context) override;
 
-  // Another process that serves the volumes: `host` is told all that there is, and from then on takes part in each
-  // change. In place of the one of that number, if there is one. `host` stays until remove_gateway() has returned.
-  Task<Result<void>> add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node = false);
-  Task<void> remove_gateway(uint16_t number, const HostControl* host);
-  // In place of that for a direct client, which takes part only in the changes of its volume.
-  Task<void> remove_direct(Id128 slot);
+  // Where gateways and direct clients come and go.
+  HostAdmission& admission() { return admission_; }
   std::vector<DirectClient> direct_clients_of(Id128 volume) const;
   // All hosts that had come by it have gone: SPC-2 reservations end with them.
   // Errors: unavailable, if some are left.
   Task<Result<void>> release_hosts_of(uint16_t gateway);
   const Paths& paths() const { return hosts_.paths(); }
-  // Tells all gateways, unless nothing has changed.
-  Task<void> publish_leaders(WindowLeaders leaders, CancelToken cancel);
   // Those that have ever joined, by number: the identifiers that they gave themselves.
   Task<Result<std::map<uint16_t, Id128>>> known_gateways(CallContext context);
   // Its number may become another one's. Errors: condition_failed: it serves.

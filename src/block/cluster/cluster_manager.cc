@@ -247,7 +247,7 @@ Task<void> ClusterManager::track_leaders(Term* term) {
       if (member != term->members.end()) gateways[member->second->identity] = number;
     }
     auto leaders = co_await tracker.poll(&volumes_->catalog(), std::move(gateways), token);
-    if (leaders && !token.cancelled()) co_await volumes_->publish_leaders(*std::move(leaders), token);
+    if (leaders && !token.cancelled()) co_await volumes_->admission().publish_leaders(*std::move(leaders), token);
   } while (co_await context_.loop.sleep(kManagerTick, token));
 }
 

@@ -134,7 +134,7 @@ Task<void> GatewayService::introduce(Session* session, bool anew) {
     if (!co_await retry(context_.loop, {kCatalogRetryInterval}, Time::never(), scope_.token(), release, is_alive))
       co_return remote.fail();
   }
-  const auto added = co_await manager.add_gateway(
+  const auto added = co_await manager.admission().add_gateway(
       remote.gateway(), &remote, {.deadline = context_.loop.now() + kIntroduction, .cancel = scope_.token()});
   if (added) co_return;
   LOG(warn, "can't send the volume catalog to {}, so it must rejoin: {}", remote.gateway().name(),
@@ -160,7 +160,7 @@ Task<void> GatewayService::watch(Id128 client, Session* session) {
   co_await context_.expel(session->client);
   remote.end();
   co_await session->joining.join();
-  co_await (direct ? manager.remove_direct(direct->slot()) : manager.remove_gateway(number, &remote));
+  co_await (direct ? manager.admission().remove_direct(direct->slot()) : manager.admission().remove_gateway(number, &remote));
   co_await remote.join();
   if (!scope_.token().cancelled() && !direct) scope_.spawn(&GatewayService::release_later, this, number);
   sessions_.erase(client);

@@ -19,9 +19,13 @@ class HostAdmission {
                 Semaphore& change_lock)
       : loop_(loop), client_(client), term_(term), hosts_(hosts), committer_(committer), change_lock_(change_lock) {}
 
-  Task<Result<void>> add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node);
+  // Another process that serves the volumes: `host` is told all that there is, and from then on takes part in each
+  // change. In place of the one of that number, if there is one. `host` stays until remove_gateway() has returned.
+  Task<Result<void>> add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node = false);
   Task<void> remove_gateway(uint16_t number, const HostControl* host);
+  // In place of that for a direct client, which takes part only in the changes of its volume.
   Task<void> remove_direct(Id128 slot);
+  // Tells all gateways, unless nothing has changed.
   Task<void> publish_leaders(WindowLeaders leaders, CancelToken cancel);
   Task<Result<void>> forget_gateway(uint16_t number, CallContext context);
 

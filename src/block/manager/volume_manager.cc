@@ -230,19 +230,9 @@ Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, Call
 
 Task<Result<void>> VolumeManager::release_hosts_of(uint16_t gateway) { return initiators_.release_hosts_of(gateway); }
 
-Task<Result<void>> VolumeManager::add_gateway(Gateway gateway, HostControl* host, CallContext context, bool is_node) {
-  return admission_.add_gateway(std::move(gateway), host, context, is_node);
-}
 
-Task<void> VolumeManager::remove_gateway(uint16_t number, const HostControl* host) {
-  return admission_.remove_gateway(number, host);
-}
 
-Task<void> VolumeManager::publish_leaders(WindowLeaders leaders, CancelToken cancel) {
-  return admission_.publish_leaders(std::move(leaders), cancel);
-}
 
-Task<void> VolumeManager::remove_direct(Id128 slot) { return admission_.remove_direct(slot); }
 
 Task<Result<void>> VolumeManager::forget_gateway(uint16_t number, CallContext context) {
   return admission_.forget_gateway(number, context);

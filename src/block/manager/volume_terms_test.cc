@@ -28,7 +28,7 @@ class VolumeTerms : public ::testing::Test {
     world.loop.run(&VolumeManager::end_term, world.manager.get());
     elect(epoch);
     ASSERT_TRUE(world.run(&VolumeManager::begin_term, ManagerRecord{epoch}.condition(), Paths()));
-    ASSERT_TRUE(world.loop.run([this] { return world.manager->add_gateway({.number = 1}, world.hosts[0].get(), {}); }));
+    ASSERT_TRUE(world.loop.run([this] { return world.manager->admission().add_gateway({.number = 1}, world.hosts[0].get(), {}); }));
   }
   void open_term() { ASSERT_TRUE(world.run(&VolumeManager::open_term, VolumeManager::PowerLoss::no)); }
   Result<void> snapshot() {
@@ -39,7 +39,7 @@ class VolumeTerms : public ::testing::Test {
     *written = (co_await volume->write(0, world->payload(std::string(512, 'a')), {})).has_value();
   }
   static Task<void> add(BlockWorld* world, RemoteGateway* gateway) {
-    EXPECT_TRUE(co_await world->manager->add_gateway(gateway->gateway(), gateway, {}));
+    EXPECT_TRUE(co_await world->manager->admission().add_gateway(gateway->gateway(), gateway, {}));
   }
   static Task<void> fail_to_snapshot(BlockWorld* world) {
     const std::vector<std::string> volumes(1, "v");
