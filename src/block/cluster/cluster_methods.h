@@ -33,20 +33,14 @@ struct VolumesLeaseReply {
   Le64 now_ns;
   Le64 map_epoch;
 };
-struct VolumesLease {
-  static constexpr srpc::MethodId kId{0x0610};
+struct VolumesLease : Signature<0x0610, VolumesLeaseRequest, VolumesLeaseReply> {
   static constexpr std::string_view kName = "volumes_lease";
   static constexpr bool kIdempotent = true;
-  using Request = VolumesLeaseRequest;
-  using Reply = VolumesLeaseReply;
 };
 
-struct VolumesMap {
-  static constexpr srpc::MethodId kId{0x0611};
+struct VolumesMap : Signature<0x0611, srpc::None> {
   static constexpr std::string_view kName = "volumes_map";
   static constexpr bool kIdempotent = true;
-  using Request = srpc::None;
-  using Reply = srpc::None;
 };
 
 struct WireSession {
@@ -62,11 +56,8 @@ struct VolumesJoinRequest {
   uint8_t resumes = 0;   // the session is in the roster, from an earlier manager
   uint8_t survivor = 0;  // it is a node that has served volumes since it started
 };
-struct VolumesJoin {
-  static constexpr srpc::MethodId kId{0x0612};
+struct VolumesJoin : Signature<0x0612, VolumesJoinRequest> {
   static constexpr std::string_view kName = "volumes_join";
-  using Request = VolumesJoinRequest;
-  using Reply = srpc::None;
 };
 
 struct VolumesNextRequest {
@@ -74,12 +65,9 @@ struct VolumesNextRequest {
   Le64 epoch;
   GatewayNextRequest last;
 };
-struct VolumesNext {
-  static constexpr srpc::MethodId kId{0x0613};
+struct VolumesNext : Signature<0x0613, VolumesNextRequest, GatewayNextReply> {
   static constexpr std::string_view kName = "volumes_next";
   static constexpr bool kIdempotent = true;
-  using Request = VolumesNextRequest;
-  using Reply = GatewayNextReply;
 };
 
 // A gateway has one command in flight, and repeats it under the same id until it has a definite answer.
@@ -88,35 +76,23 @@ struct VolumesReserveRequest {
   Id128 command;
   Le64 attempt;  // grows with every call, so that a delayed one can be refused
 };
-struct VolumesReserve {
-  static constexpr srpc::MethodId kId{0x0614};
+struct VolumesReserve : Signature<0x0614, VolumesReserveRequest> {
   static constexpr std::string_view kName = "volumes_reserve";
-  using Request = VolumesReserveRequest;
-  using Reply = srpc::None;
 };
 
-struct VolumesFamily {
-  static constexpr srpc::MethodId kId{0x0615};
+struct VolumesFamily : Signature<0x0615, GatewayFamilyRequest> {
   static constexpr std::string_view kName = "volumes_family";
   static constexpr bool kIdempotent = true;
-  using Request = GatewayFamilyRequest;
-  using Reply = srpc::None;
 };
 
 // None of the session's writes is in flight, and it will start no more.
-struct VolumesLeave {
-  static constexpr srpc::MethodId kId{0x0616};
+struct VolumesLeave : Signature<0x0616, WireSession> {
   static constexpr std::string_view kName = "volumes_leave";
-  using Request = WireSession;
-  using Reply = srpc::None;
 };
 
 // The bytes are the admin API's own.
-struct VolumesAdmin {
-  static constexpr srpc::MethodId kId{0x0617};
+struct VolumesAdmin : Signature<0x0617, srpc::None> {
   static constexpr std::string_view kName = "volumes_admin";
-  using Request = srpc::None;
-  using Reply = srpc::None;
 };
 
 }  // namespace cairn::block::methods

@@ -23,18 +23,22 @@
 
 namespace cairn::block::methods {
 
+template <uint16_t kNumber, typename RequestStruct, typename ReplyStruct = srpc::None>
+struct Signature {
+  static constexpr srpc::MethodId kId{kNumber};
+  using Request = RequestStruct;
+  using Reply = ReplyStruct;
+};
+
 struct GatewayId {
   Id128 id;
 };
 struct GatewayNumberReply {
   Le16 number;
 };
-struct GatewayNumber {
-  static constexpr srpc::MethodId kId{0x0601};
+struct GatewayNumber : Signature<0x0601, GatewayId, GatewayNumberReply> {
   static constexpr std::string_view kName = "gateway_number";
   static constexpr bool kIdempotent = true;
-  using Request = GatewayId;
-  using Reply = GatewayNumberReply;
 };
 
 struct GatewayJoinRequest {
@@ -42,11 +46,8 @@ struct GatewayJoinRequest {
   Id128 client;
   uint8_t anew = 0;  // it has no hosts from before
 };
-struct GatewayJoin {
-  static constexpr srpc::MethodId kId{0x0602};
+struct GatewayJoin : Signature<0x0602, GatewayJoinRequest> {
   static constexpr std::string_view kName = "gateway_join";
-  using Request = GatewayJoinRequest;
-  using Reply = srpc::None;
 };
 
 enum class StepKind : uint8_t { none, pause, resume, apply, activity };
@@ -62,20 +63,14 @@ struct GatewayNextReply {
   uint8_t reserved[3] = {};
   Le32 milliseconds;  // that it may take
 };
-struct GatewayNext {
-  static constexpr srpc::MethodId kId{0x0603};
+struct GatewayNext : Signature<0x0603, GatewayNextRequest, GatewayNextReply> {
   static constexpr std::string_view kName = "gateway_next";
   static constexpr bool kIdempotent = true;
-  using Request = GatewayNextRequest;
-  using Reply = GatewayNextReply;
 };
 
-struct GatewayReserve {
-  static constexpr srpc::MethodId kId{0x0604};
+struct GatewayReserve : Signature<0x0604, srpc::None> {
   static constexpr std::string_view kName = "gateway_reserve";
   static constexpr bool kSequenced = true;
-  using Request = srpc::None;
-  using Reply = srpc::None;
 };
 
 struct GatewayFamilyRequest {
@@ -83,20 +78,14 @@ struct GatewayFamilyRequest {
   Id128 relative;
 };
 // CatalogKeeper::join_family.
-struct GatewayFamily {
-  static constexpr srpc::MethodId kId{0x0606};
+struct GatewayFamily : Signature<0x0606, GatewayFamilyRequest> {
   static constexpr std::string_view kName = "gateway_family";
   static constexpr bool kIdempotent = true;
-  using Request = GatewayFamilyRequest;
-  using Reply = srpc::None;
 };
 
 // It has ended all that its hosts wanted.
-struct GatewayLeave {
-  static constexpr srpc::MethodId kId{0x0605};
+struct GatewayLeave : Signature<0x0605, srpc::None> {
   static constexpr std::string_view kName = "gateway_leave";
-  using Request = srpc::None;
-  using Reply = srpc::None;
 };
 
 }  // namespace cairn::block::methods
