@@ -95,7 +95,6 @@ class GatewayLink final {
     Result<std::string> brought;
   };
   Task<void> run_step(std::shared_ptr<Step> step, methods::StepKind kind, std::string about, Time until);
-  Task<Result<std::string>> do_step(methods::StepKind kind, std::string about, Time until);
 
   Context context_;
   std::shared_ptr<srpc::Channel> channel_;  // null: not joined

@@ -71,18 +71,16 @@ bool Roster::grants_lease(uint16_t gateway, const SessionId& id) const {
 
 Task<Result<Roster>> Roster::load(client::Client& client, client::CallContext context) {
   const std::string prefix = ManagerRecord::key();
-  client::KeyPager pages(client, client.system_group(), {.begin = prefix, .end = prefix + '~'});
-  Roster roster;
+  const kv::ScanOptions range{.begin = prefix, .end = prefix + '~'};
   // It fits one page, but a page ends early before a corrupt block.
-  while (pages.more()) {
-    CO_TRY(const auto items, co_await pages.next(context));
-    for (const auto& [key, value] : items) {
-      if (key == prefix) {
-        CO_TRY(roster.manager, ManagerRecord::decode(value));
-      } else {
-        CO_TRY(const SessionRecord session, SessionRecord::decode(value));
-        roster.sessions[session.gateway] = session;
-      }
+  CO_TRY(const auto items, co_await client::scan_all(client, client.system_group(), range, context));
+  Roster roster;
+  for (const auto& [key, value] : items) {
+    if (key == prefix) {
+      CO_TRY(roster.manager, ManagerRecord::decode(value));
+    } else {
+      CO_TRY(const SessionRecord session, SessionRecord::decode(value));
+      roster.sessions[session.gateway] = session;
     }
   }
   co_return roster;
@@ -101,14 +99,11 @@ Task<Result<Roster>> Roster::load_for(Gateway owner, client::Client& client, cli
 }
 
 Task<Result<std::vector<SessionRecord>>> load_direct_sessions(client::Client& client, client::CallContext context) {
-  client::KeyPager pages(client, client.system_group(),
-                         {.begin = kDirectPrefix, .end = std::string(kDirectPrefix) + '~'});
+  const kv::ScanOptions range{.begin = kDirectPrefix, .end = std::string(kDirectPrefix) + '~'};
+  CO_TRY(const auto items, co_await client::scan_all(client, client.system_group(), range, context));
   std::vector<SessionRecord> sessions;
-  while (pages.more()) {
-    CO_TRY(const auto items, co_await pages.next(context));
-    for (const auto& [key, value] : items) {
-      CO_TRY(sessions.emplace_back(), SessionRecord::decode(value));
-    }
+  for (const auto& [key, value] : items) {
+    CO_TRY(sessions.emplace_back(), SessionRecord::decode(value));
   }
   co_return sessions;
 }

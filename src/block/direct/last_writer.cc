@@ -34,8 +34,7 @@ Task<Result<std::optional<DirectClient>>> load_last_writer(client::Client& clien
                                                            client::CallContext context) {
   CO_TRY(const auto stored, co_await client.kv_get(client.system_group(), writer_key(volume), context));
   if (!stored) co_return std::optional<DirectClient>();
-  CO_TRY(const DirectClient last, decode_writer(*stored));
-  co_return std::optional(last);
+  co_return decode_writer(*stored);
 }
 
 Task<Result<bool>> record_writer(client::Client& client, DirectClient writer, StoreBatch store,

@@ -172,21 +172,18 @@ Task<Result<void>> GatewayLink::serve(srpc::Channel* channel) {
 }
 
 Task<void> GatewayLink::run_step(std::shared_ptr<Step> step, StepKind kind, std::string about, Time until) {
-  step->brought = co_await do_step(kind, std::move(about), until);
+  auto result = co_await perform_step(&context_.reactors, kind, std::move(about), until, &update_);
+  if (result && result->applied) {
+    knows_all_ = true;
+    contact_ = answered_;
+    served_.set();
+  }
+  step->brought = result ? Result<std::string>(std::move(result->answer)) : std::move(result).error();
   // It will have to be told all anew.
   if (!step->brought && kind != StepKind::pause) join_again();
   step->ended.set();
 }
 
-Task<Result<std::string>> GatewayLink::do_step(StepKind kind, std::string about, Time until) {
-  CO_TRY(StepResult result, co_await perform_step(&context_.reactors, kind, std::move(about), until, &update_));
-  if (result.applied) {
-    knows_all_ = true;
-    contact_ = answered_;
-    served_.set();
-  }
-  co_return std::move(result.answer);
-}
 
 Task<Result<void>> GatewayLink::reserve(Id128 volume, ReservationCommand command, Time deadline) {
   const auto channel = channel_;

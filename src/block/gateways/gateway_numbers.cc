@@ -24,15 +24,12 @@ std::string gateway_number_key(uint16_t number) { return fmt::format("{}{:05}", 
 
 Task<Result<std::map<uint16_t, Id128>>> gateway_numbers(client::Client& client, client::CallContext context) {
   std::map<uint16_t, Id128> numbers;
-  client::KeyPager pages(client, client.system_group(),
-                         {.begin = gateway_number_key(1), .end = gateway_number_key(Paths::kMostGateways + 1)});
-  while (pages.more()) {
-    CO_TRY(const auto items, co_await pages.next(context));
-    for (const auto& [key, value] : items) {
-      uint16_t number = 0;
-      std::from_chars(key.data() + kPrefix.size(), key.data() + key.size(), number);
-      CO_TRY(numbers[number], control::parse_id(value, "a gateway's number"));
-    }
+  const kv::ScanOptions range{.begin = gateway_number_key(1), .end = gateway_number_key(Paths::kMostGateways + 1)};
+  CO_TRY(const auto items, co_await client::scan_all(client, client.system_group(), range, context));
+  for (const auto& [key, value] : items) {
+    uint16_t number = 0;
+    std::from_chars(key.data() + kPrefix.size(), key.data() + key.size(), number);
+    CO_TRY(numbers[number], control::parse_id(value, "a gateway's number"));
   }
   co_return numbers;
 }

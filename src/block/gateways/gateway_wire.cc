@@ -92,8 +92,7 @@ Result<HostUpdate::OneVolume> volume_of(const proto::HostVolume& in) {
                             .reservations = std::move(reservations.state),
                             .budgets = record.limits.any() ? std::make_shared<Budgets>(record.limits) : nullptr};
   for (const std::string& bytes : in.layers()) {
-    TRY(LayerRecord layer, LayerRecord::decode(bytes));
-    out.layers.push_back(layer);
+    TRY(out.layers.emplace_back(), LayerRecord::decode(bytes));
   }
   return out;
 }
@@ -160,16 +159,13 @@ std::vector<std::string> encode_update(const HostUpdate& update) {
 Result<bool> decode_update(std::string_view bytes, HostUpdate& update) {
   TRY(const auto in, parse<proto::HostUpdate>(kUpdate, bytes));
   for (const proto::HostVolume& one : in.volumes()) {
-    TRY(HostUpdate::OneVolume volume, volume_of(one));
-    update.volumes.push_back(std::move(volume));
+    TRY(update.volumes.emplace_back(), volume_of(one));
   }
   for (const std::string& one : in.targets()) {
-    TRY(TargetRecord target, TargetRecord::decode(one));
-    update.targets.push_back(std::move(target));
+    TRY(update.targets.emplace_back(), TargetRecord::decode(one));
   }
   for (const std::string& one : in.gone_volumes()) {
-    TRY(const Id128 id, parse_id(one, kUpdate));
-    update.gone_volumes.push_back(id);
+    TRY(update.gone_volumes.emplace_back(), parse_id(one, kUpdate));
   }
   update.gone_targets.insert(update.gone_targets.end(), in.gone_targets().begin(), in.gone_targets().end());
   update.complete |= in.complete();

@@ -58,6 +58,10 @@ struct LayerId {
                                    .number = number_of_chunk | (window() ? engine::kNarrowNumberMark : 0)}
         .id();
   }
+  // Where a listing begins whose first id is that of the chunk.
+  engine::ChunkId before_chunk(uint32_t first) const {
+    return first > 0 ? chunk(first - 1) : LayerId{family, number - 1}.chunk(UINT32_MAX);
+  }
   static LayerId of_chunk(const engine::ChunkId& chunk) {
     const auto id = control::VersionedChunk::of(chunk);
     const uint64_t narrow = engine::window_of(chunk) ? kNarrowFamily : 0;

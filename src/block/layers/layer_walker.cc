@@ -44,8 +44,7 @@ Task<Result<void>> LayerWalker::visit_group(engine::GroupId group, const GroupVi
 Task<Result<std::vector<engine::ChunkId>>> LayerWalker::list(engine::GroupId group, LayerId first, LayerId last,
                                                              CancelToken token) {
   std::vector<engine::ChunkId> found;
-  const engine::ChunkId after = LayerId{first.family, first.number - 1}.chunk(UINT32_MAX);
-  for (client::ChunkPager pages(client_, group, after, kChunksCleanedPerList); pages.more();) {
+  for (client::ChunkPager pages(client_, group, first.before_chunk(0), kChunksCleanedPerList); pages.more();) {
     const client::CallContext listing{.deadline = loop_.now() + kCleanerListTimeout, .cancel = token};
     CO_TRY(const auto chunks, co_await pages.next(listing));
     const auto end = std::ranges::upper_bound(chunks, last.chunk(UINT32_MAX));

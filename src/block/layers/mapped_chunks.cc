@@ -11,10 +11,6 @@ namespace {
 
 constexpr size_t kPageOfChunks = 1000;
 
-// The id before that of the chunk.
-engine::ChunkId before(LayerId layer, uint32_t chunk) {
-  return chunk > 0 ? layer.chunk(chunk - 1) : LayerId{layer.family, layer.number - 1}.chunk(UINT32_MAX);
-}
 
 }  // namespace
 
@@ -26,7 +22,7 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
   std::vector<uint32_t> found;
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
     if (!may_hold(client, group, layers.front().id)) continue;
-    for (client::ChunkPager pages(client, group, before(layers.front().id, range.first), kPageOfChunks);;) {
+    for (client::ChunkPager pages(client, group, layers.front().id.before_chunk(range.first), kPageOfChunks);;) {
       CO_TRY(const auto chunks, co_await pages.next(context));
       for (const engine::ChunkId& chunk : chunks) {
         const uint32_t number = LayerId::number_of_chunk(chunk);
@@ -40,7 +36,7 @@ Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::v
       auto next = std::ranges::lower_bound(layers, last, {}, &LayerRecord::id);
       if (next != layers.end() && next->id == last && LayerId::number_of_chunk(chunks.back()) >= range.last) ++next;
       if (next == layers.end()) break;
-      pages.skip_past(before(next->id, range.first));
+      pages.skip_past(next->id.before_chunk(range.first));
     }
   }
   std::ranges::sort(found);
@@ -53,7 +49,7 @@ Task<Result<void>> check_empty(client::Client& client, LayerRecord layer, client
   CO_TRY(co_await require_pool(client, layer.id, context));
   for (engine::GroupId group; group.value < client.group_count(); ++group) {
     if (!may_hold(client, group, layer.id)) continue;
-    CO_TRY(const auto next, co_await client.chunk_list(group, before(layer.id, 0), 1, context));
+    CO_TRY(const auto next, co_await client.chunk_list(group, layer.id.before_chunk(0), 1, context));
     if ((!next.empty() && LayerId::of_chunk(next.front()) == layer.id) || client.lost_chunks(group) > layer.since) {
       co_return Error(Errc::condition_failed, "the volume already contains data");
     }

@@ -14,9 +14,6 @@
 namespace cairn::block {
 namespace {
 
-engine::ChunkId chunk_id_before(LayerId layer, uint32_t number) {
-  return number > 0 ? layer.chunk(number - 1) : LayerId{layer.family, layer.number - 1}.chunk(UINT32_MAX);
-}
 
 uint64_t volume_offset_of(engine::ChunkId chunk) {
   return uint64_t{LayerId::number_of_chunk(chunk)} * engine::kChunkBytes;
@@ -40,7 +37,7 @@ bool VolumeSalvage::is_selected(LayerId layer) const {
 bool VolumeSalvage::is_forgotten(LayerId layer) const { return !manager_.catalog().layers.contains(layer); }
 
 Task<Result<void>> VolumeSalvage::survey(engine::GroupId group, uint64_t family, Plan* plan) {
-  for (client::ChunkPager pages(client_, group, chunk_id_before({family, 1}, 0), kChunksPerStep); pages.more();) {
+  for (client::ChunkPager pages(client_, group, LayerId{family, 1}.before_chunk(0), kChunksPerStep); pages.more();) {
     CO_TRY(const auto chunks, co_await pages.next(context_));
     CO_TRY(find(request_.source));  // The manager may have lost its catalog meanwhile.
     for (const engine::ChunkId chunk : chunks) {
@@ -109,7 +106,7 @@ Task<Result<VolumeSalvage::Versions>> VolumeSalvage::newest_versions(Position fr
   Versions versions;
   for (LayerId layer{chain.front().id.family, 1}; layer.number != 0;) {
     CO_TRY(const auto chunks,
-           co_await client_.chunk_list(from.group, chunk_id_before(layer, first), kChunksPerStep, context_));
+           co_await client_.chunk_list(from.group, layer.before_chunk(first), kChunksPerStep, context_));
     CO_TRY(find(request_.source));  // The manager may have lost its catalog meanwhile.
     if (chunks.empty() || LayerId::of_chunk(chunks.front()).family != layer.family) break;
     if (const LayerId found = LayerId::of_chunk(chunks.front()); found != layer) {

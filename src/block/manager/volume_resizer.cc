@@ -8,18 +8,13 @@
 #include "block/direct/guest_record.h"
 #include "block/edit_steps.h"
 #include "block/manager/waiting.h"
+#include "reactor/turn.h"
 
 namespace cairn::block {
 
 Task<Result<void>> VolumeResizer::resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
   CO_TRY(co_await wait_for_turn(loop_, &resize_lock_, context));
-  auto done = co_await resize_locked(std::move(name), bytes, may_shrink, context);
-  resize_lock_.give();
-  co_return done;
-}
-
-Task<Result<void>> VolumeResizer::resize_locked(std::string name, uint64_t bytes, bool may_shrink,
-                                                CallContext context) {
+  const Turn turn(resize_lock_);
   // An empty change confirms the term and settles the catalog: what is beyond the size in an old one may be in use.
   CO_TRY(co_await changes_.change([](CatalogEdit&) -> Result<void> { return {}; }, context));
   CO_TRY(const VolumeRecord before, find_volume(changes_.catalog(), name));

@@ -25,7 +25,6 @@ class VolumeResizer {
   Task<Result<void>> resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
 
  private:
-  Task<Result<void>> resize_locked(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
   Task<Result<void>> clear(VolumeRecord volume, std::vector<LayerRecord> layers, Range range, CallContext context);
 
   Loop& loop_;
