@@ -28,17 +28,11 @@ struct OfflineOptions {
   bool prints_json = false;
 };
 
-Task<void> print_offline_progress(const backup::Progress* progress, const system::ProgressLine* line) {
-  const std::string total = progress->total_bytes == 0 ? "" : " of " + format_size(progress->total_bytes);
-  line->show(fmt::format("{}{}, {} downloaded", format_size(progress->done_bytes), total,
-                         format_size(progress->transferred_bytes)));
-  co_return;
+void print_offline_progress(const backup::Progress& progress, const system::ProgressLine& line) {
+  const std::string total = progress.total_bytes == 0 ? "" : " of " + format_size(progress.total_bytes);
+  line.show(fmt::format("{}{}, {} downloaded", format_size(progress.done_bytes), total, format_size(progress.transferred_bytes)));
 }
 
-Task<void> cancel_offline_request(CancelSource* stop) {
-  stop->cancel();
-  co_return;
-}
 
 Result<json> run_offline_request(OfflineRequest request, bool shows_progress) {
   StopSignals signals;
@@ -55,10 +49,10 @@ Result<json> run_offline_request(OfflineRequest request, bool shows_progress) {
   const system::ProgressLine line(shows_progress);
   auto result = worker.call(&read_offline, &worker.reactor(), &request);
   while (result.wait_for(std::chrono::milliseconds(200)) != std::future_status::ready) {
-    if (line.is_live()) worker.call(&print_offline_progress, &progress, &line).get();
+    if (line.is_live()) worker.call_plain([&] { print_offline_progress(progress, line); }).get();
     if (!cleans_up || !signals.wait(Duration())) continue;
     signals.let_the_next_one_kill();
-    worker.call(&cancel_offline_request, &stop).get();
+    worker.call_plain([&stop] { stop.cancel(); }).get();
     break;
   }
   return result.get();

@@ -25,16 +25,8 @@
 namespace cairn::node {
 namespace {
 
-Task<Result<void>> visit_host(StorageNode* node, const std::function<void(replica::GroupHost&)>* visit) {
-  (*visit)(node->groups());
-  co_return Result<void>();
-}
 
-Task<Result<void>> run_sweep_gate(cluster::Member* member) { co_return co_await member->check_may_sweep(); }
 
-Task<Result<void>> ask_sweep_gate(Part* from, Part* first, cluster::Member* member) {
-  co_return co_await first->worker().ask(from->reactor(), &run_sweep_gate, member);
-}
 
 std::optional<control::PoolId> find_pool_even_if_removed(const control::ClusterMap& map, const std::string& name) {
   const auto found = std::ranges::find(map.pools, name, &control::PoolEntry::name);
@@ -105,7 +97,7 @@ ClusterAgent::ClusterAgent(const NodeContext& node, Enrolment& enrolment, NodeMa
   // Any reactor may lead the system group, and then sweeps for removed nodes.
   for (const auto& part : node.parts.all()) {
     part->storage().janitor().set_sweep_gate(
-        [this, from = part.get()] { return ask_sweep_gate(from, &node_.parts.first(), &member_); });
+        [this, from = part.get()] { return node_.parts.first().worker().ask(from->reactor(), &cluster::Member::check_may_sweep, &member_); });
   }
   if (enrolment_.plane() == nullptr) return;
   for (const auto& part : node.parts.all()) part->storage().groups().peers()->set_gate({.closed = true});
@@ -232,7 +224,9 @@ void ClusterAgent::add_failure_times(cluster::NodeReport& report) {
 
 Task<void> ClusterAgent::visit_hosts(std::function<void(replica::GroupHost&)> visit) {
   visit(node_.storage().groups());
-  co_await on_other_reactors([&visit](StorageNode& node) { return visit_host(&node, &visit); });
+  for (const auto& part : node_.parts.all()) {
+    if (part->index() > 0) co_await part->worker().ask_plain(reactor(), [&] { visit(part->storage().groups()); });
+  }
 }
 
 Task<Result<void>> ClusterAgent::store_marks(std::string bytes) {

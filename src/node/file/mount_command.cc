@@ -69,7 +69,7 @@ class MountProcess {
       }
       result = served.get();
     }
-    (void)worker_.call(&MountProcess::close, this).get();
+    worker_.call(&MountProcess::close, this).get();
     worker_.stop();
     return result;
   }
@@ -99,10 +99,9 @@ class MountProcess {
     LOG(error, "the mount ends: {}; unmount it, and mount it with a new key", printable(*cause));
     ::_exit(kExitError);
   }
-  Task<Result<void>> close() {
-    mount_.reset();
-    co_await remote_.close();
-    co_return Result<void>{};
+  Task<void> close() {
+ mount_.reset();
+ co_await remote_.close();
   }
 
   Worker worker_;

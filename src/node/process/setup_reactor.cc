@@ -7,10 +7,6 @@ namespace {
 
 constexpr size_t kMemory = size_t{16} << 20;
 
-Task<bool> adopt(mem::Pool* pool) {
-  pool->bind_to_this_thread();
-  co_return true;
-}
 
 }  // namespace
 
@@ -31,7 +27,7 @@ SetupReactor::SetupReactor(mem::Arena arena, std::unique_ptr<Registry> registry,
       worker_(std::move(reactor)),
       pool_(worker_.reactor(), *registry_, arena_.memory(), 0) {
   worker_.start("cairn-setup");
-  (void)worker_.call(&adopt, &pool_).get();
+  worker_.call_plain([this] { pool_.bind_to_this_thread(); }).get();
 }
 
 }  // namespace cairn::node
