@@ -20,28 +20,6 @@ uint32_t groups_for(const OwnDevices& devices) {
   return static_cast<uint32_t>(shards * std::clamp<uint64_t>(control::kMaxGroups / shards, 1, each));
 }
 
-// So that shards of different sizes fill up together.
-void spread_by_capacity(control::ClusterMap& map, const OwnDevices& devices) {
-  struct Bin {
-    control::ReplicaEntry place;
-    double bytes = 0;
-    uint32_t groups = 0;
-  };
-  std::vector<Bin> bins;
-  for (const auto& device : devices) {
-    const engine::DeviceGeometry& geometry = device->info.geometry;
-    for (uint32_t shard = 0; shard < geometry.shard_count; ++shard) {
-      bins.push_back(
-          {{device->info.device, shard}, static_cast<double>(geometry.shard_bytes - geometry.journal_bytes)});
-    }
-  }
-  for (control::GroupEntry& group : map.groups) {
-    Bin& emptiest = *std::ranges::min_element(bins, {}, [](const Bin& bin) { return (bin.groups + 1) / bin.bytes; });
-    ++emptiest.groups;
-    group.replicas = {emptiest.place};
-  }
-}
-
 std::vector<cluster::ShardReport> empty_shards_of(const OwnDevices& devices) {
   std::vector<cluster::ShardReport> shards;
   for (const auto& device : devices) {
@@ -51,6 +29,23 @@ std::vector<cluster::ShardReport> empty_shards_of(const OwnDevices& devices) {
           {.place = {device->info.device, shard}, .total_bytes = geometry.shard_bytes - geometry.journal_bytes});
   }
   return shards;
+}
+
+// So that shards of different sizes fill up together.
+void spread_by_capacity(control::ClusterMap& map, const OwnDevices& devices) {
+  struct Bin {
+    control::ReplicaEntry place;
+    double bytes = 0;
+    uint32_t groups = 0;
+  };
+  std::vector<Bin> bins;
+  for (const cluster::ShardReport& shard : empty_shards_of(devices))
+    bins.push_back({shard.place, static_cast<double>(shard.total_bytes)});
+  for (control::GroupEntry& group : map.groups) {
+    Bin& emptiest = *std::ranges::min_element(bins, {}, [](const Bin& bin) { return (bin.groups + 1) / bin.bytes; });
+    ++emptiest.groups;
+    group.replicas = {emptiest.place};
+  }
 }
 
 }  // namespace

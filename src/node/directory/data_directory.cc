@@ -75,6 +75,25 @@ Result<void> save_credentials(const std::string& directory, const Credentials& c
   return write_file_durably(directory + "/credentials.json", document.dump(2) + "\n", 0600);
 }
 
+Result<Fd> lock_data_directory(const std::string& directory) {
+  const std::string path = directory + "/lock";
+  Fd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!file) return file_error(errno, "open", path);
+  if (::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (errno != EWOULDBLOCK) return file_error(errno, "lock", path);
+    std::string holder = read_small_file(path).value_or("");
+    while (!holder.empty() && holder.back() == '\n') holder.pop_back();
+    return Error(Errc::busy, fmt::format("data directory {} is in use by {}; stop it first, or choose another --data; "
+                                         "if it does not exit because a disk hangs, reset or detach that disk",
+                                         directory, holder.empty() ? "another process" : "pid " + holder));
+  }
+  const std::string pid = fmt::format("{}\n", ::getpid());
+  if (::ftruncate(file.get(), 0) != 0 || ::pwrite(file.get(), pid.data(), pid.size(), 0) != ssize_t(pid.size())) {
+    return file_error(errno, "write", path);
+  }
+  return file;
+}
+
 }  // namespace
 
 bool DataDirectory::is_used(const std::string& path) {
@@ -91,22 +110,17 @@ Result<void> DataDirectory::provide(const std::string& path, const std::string& 
 
 Result<void> DataDirectory::restore(const std::string& path,
                                     const std::vector<std::pair<std::string, std::string>>& files) {
-  DataDirectory directory;
-  directory.path_ = path;
   TRY(make_private_directory(path));
-  TRY(directory.lock());
+  TRY(const Fd lock, lock_data_directory(path));
   for (const auto& [name, content] : files) TRY(write_file_durably(fmt::format("{}/{}", path, name), content, 0600));
   return {};
 }
 
 Result<Fd> DataDirectory::take_lock(const std::string& path) {
-  // Without writing its pid, since a start that is refused changes nothing. lock() explains a failure.
+  // Without writing its pid, since a start that is refused changes nothing. The second try explains a failure.
   Fd file(::open((path + "/lock").c_str(), O_RDWR | O_CLOEXEC));
   if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) == 0) return file;
-  DataDirectory directory;
-  directory.path_ = path;
-  TRY(directory.lock());
-  return std::move(directory.lock_);
+  return lock_data_directory(path);
 }
 
 std::string admin_token_path(const std::string& data_directory) { return data_directory + "/admin_token"; }
@@ -117,30 +131,12 @@ Result<DataDirectory> DataDirectory::open(const std::string& path, Rng& rng, con
   directory.path_ = path;
   while (directory.path_.size() > 1 && directory.path_.ends_with('/')) directory.path_.pop_back();
   TRY(make_private_directory(directory.path_));
-  TRY(directory.lock());
+  TRY(directory.lock_, lock_data_directory(directory.path_));
   TRY(directory.load_or_create_identity(rng, clock));
   TRY(directory.load_or_create_secrets(rng));
   return directory;
 }
 
-Result<void> DataDirectory::lock() {
-  const std::string path = path_ + "/lock";
-  lock_ = Fd(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (!lock_) return file_error(errno, "open", path);
-  if (::flock(lock_.get(), LOCK_EX | LOCK_NB) != 0) {
-    if (errno != EWOULDBLOCK) return file_error(errno, "lock", path);
-    std::string holder = read_small_file(path).value_or("");
-    while (!holder.empty() && holder.back() == '\n') holder.pop_back();
-    return Error(Errc::busy, fmt::format("data directory {} is in use by {}; stop it first, or choose another --data; "
-                                         "if it does not exit because a disk hangs, reset or detach that disk",
-                                         path_, holder.empty() ? "another process" : "pid " + holder));
-  }
-  const std::string pid = fmt::format("{}\n", ::getpid());
-  if (::ftruncate(lock_.get(), 0) != 0 || ::pwrite(lock_.get(), pid.data(), pid.size(), 0) != ssize_t(pid.size())) {
-    return file_error(errno, "write", path);
-  }
-  return {};
-}
 
 Result<void> DataDirectory::load_or_create_identity(Rng& rng, const WallClock& clock) {
   const std::string path = path_ + "/node.json";

@@ -88,7 +88,6 @@ class DataDirectory {
   Result<void> replace_secrets(std::vector<srpc::SharedKey> cluster_keys, std::string admin_token);
 
  private:
-  Result<void> lock();
   Result<void> load_or_create_identity(Rng& rng, const WallClock& clock);
   Result<void> load_or_create_secrets(Rng& rng);
   Result<void> save_identity() const;

@@ -50,13 +50,6 @@ uint64_t tightest(const std::string& mount, std::string group, GroupLimit limit_
   }
 }
 
-bool names_controller(const std::string& controllers, const std::string& controller) {
-  std::istringstream names(controllers);
-  for (std::string name; std::getline(names, name, ',');) {
-    if (name == controller) return true;
-  }
-  return false;
-}
 
 uint64_t limit_of_controller(const std::string& root, const std::string& controller, GroupLimit limit_in) {
   const std::string version_one_mount = root + "/sys/fs/cgroup/" + controller;
@@ -74,7 +67,7 @@ uint64_t limit_of_controller(const std::string& root, const std::string& control
     if (group.front() != '/') continue;
     if (controllers.empty()) {
       limit = std::min(limit, tightest(root + "/sys/fs/cgroup", group, limit_in));
-    } else if (names_controller(controllers, controller)) {
+    } else if (("," + controllers + ",").contains("," + controller + ",")) {
       limit = std::min(limit, tightest(version_one_mount, group, limit_in));
     }
   }

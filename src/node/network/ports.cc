@@ -16,7 +16,7 @@ namespace {
 struct Row {
   std::string_view name;
   uint16_t well_known;
-  std::optional<uint64_t> NodeSettings::* port;  // null: not served yet
+  std::optional<uint64_t> NodeSettings::* port;
   std::string NodeSettings::* address;
 };
 
@@ -40,7 +40,7 @@ std::string_view service_name(Service service) { return kRows[static_cast<size_t
 Result<Address> listen_at(const NodeSettings& settings, Service service) {
   const auto index = static_cast<size_t>(service);
   const Row& row = kRows[index];
-  const bool by_default = row.address == nullptr || (settings.*row.address).empty();
+  const bool by_default = (settings.*row.address).empty();
   const std::string& address = by_default ? settings.listen_default : settings.*row.address;
   const auto parsed = resolve_host(address, 0);
   if (!parsed) {
@@ -49,7 +49,7 @@ Result<Address> listen_at(const NodeSettings& settings, Service service) {
                              by_default ? "default" : row.name, parsed.error().message()));
   }
   Address at = *parsed;
-  if (row.port != nullptr && (settings.*row.port).has_value()) {
+  if ((settings.*row.port).has_value()) {
     at.set_port(static_cast<uint16_t>(*(settings.*row.port)));
   } else if (settings.ports_base) {
     if (*settings.ports_base + index > UINT16_MAX) {

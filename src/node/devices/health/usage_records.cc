@@ -1,6 +1,6 @@
 #include "node/devices/health/usage_records.h"
+#include "base/decimal.h"
 
-#include <charconv>
 #include <string>
 #include <vector>
 
@@ -32,9 +32,7 @@ Task<void> UsageRecords::update() {
 Task<std::optional<uint64_t>> UsageRecords::last_bytes_of(Id128 device) const {
   const auto noted = co_await store_.get(used_key(device));
   if (!noted || !*noted) co_return std::nullopt;
-  uint64_t bytes = 0;
-  std::from_chars((*noted)->data(), (*noted)->data() + (*noted)->size(), bytes);
-  co_return bytes;
+  co_return parse_decimal(**noted).value_or(0);
 }
 
 }  // namespace cairn::node
