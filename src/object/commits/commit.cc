@@ -17,6 +17,11 @@ Task<Result<std::optional<Guard>>> Commit::run(client::Client& client, engine::G
   co_return std::optional<Guard>(guards_[*number]);
 }
 
+Task<Result<void>> Commit::run_unless_blocked(const Base& base, engine::GroupId group, Time deadline) {
+  CO_TRY(co_await run(base.client, group, mem::Purpose::internal, deadline));
+  co_return Result<void>();
+}
+
 Task<Result<std::optional<Guard>>> Commit::run_repeatable(const Base& base, engine::GroupId group, mem::Purpose purpose,
                                                           Time deadline, bool* repeated) const {
   RetryBudget budget(base.loop, deadline);

@@ -62,7 +62,9 @@ class Commit {
   // caller's cancellation is not passed on, so that a client that hangs up doesn't leave the outcome open.
   Task<Result<std::optional<Guard>>> run(client::Client& client, engine::GroupId group, mem::Purpose purpose,
                                          Time deadline);
-  // The same, but sent again after a lost response. Only for a batch that does no harm if a lost copy applies later,
+  // For housekeeping that has become needless if a guard fails, which therefore is no error.
+  Task<Result<void>> run_unless_blocked(const Base& base, engine::GroupId group, Time deadline);
+  // Like run(), but sent again after a lost response. Only for a batch that does no harm if a lost copy applies later,
   // and whose first mutation shows that its work is done: a repeat that is blocked counts as committed if the key has
   // that value. Sets `*repeated` if it was sent again.
   Task<Result<std::optional<Guard>>> run_repeatable(const Base& base, engine::GroupId group, mem::Purpose purpose,

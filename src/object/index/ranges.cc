@@ -165,8 +165,7 @@ Task<Result<void>> remove_ranges_from(const Base& base, Id128 first) {
     commit.erase(keys::frozen(id));
     commit.erase(keys::space_prefix(keys::kHasReplicas, id));
     commit.put(keys::garbage(base.wall.unix_ns(), id), GarbageRecord{.bucket = id, .bucket_uploads = true}.encode());
-    CO_TRY(co_await commit.run(base.client, base.client.group_of_key(id), mem::Purpose::internal,
-                               base.background_call().deadline));
+    CO_TRY(co_await commit.run_unless_blocked(base, base.client.group_of_key(id), base.background_call().deadline));
   }
   co_return Result<void>{};
 }

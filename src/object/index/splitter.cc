@@ -66,8 +66,7 @@ Task<Result<void>> IndexSplitter::request_if_large(BucketRecord record) {
   if (to_move == 0 && record.counted) co_return Result<void>{};
   Commit commit;
   commit.put(keys::split_request(record.id), "");
-  CO_TRY(co_await commit.run(core_.client, core_.client.group_of_key(record.id), mem::Purpose::internal, deadline()));
-  co_return Result<void>{};
+  co_return co_await commit.run_unless_blocked(core_, core_.client.group_of_key(record.id), deadline());
 }
 
 Task<Result<void>> IndexSplitter::poll(engine::GroupId group) {
@@ -103,8 +102,7 @@ Task<Result<void>> IndexSplitter::drop_request(Id128 id, const std::optional<Sto
   Commit commit;
   commit.require_unchanged(Guard::bucket, keys::bucket_state(id), range ? std::optional(range->bytes) : std::nullopt);
   commit.erase(keys::split_request(id));
-  CO_TRY(co_await commit.run(core_.client, core_.client.group_of_key(id), mem::Purpose::internal, deadline()));
-  co_return Result<void>{};
+  co_return co_await commit.run_unless_blocked(core_, core_.client.group_of_key(id), deadline());
 }
 
 Task<Result<void>> IndexSplitter::drop_if_abandoned(StoredRange target) {
@@ -115,8 +113,7 @@ Task<Result<void>> IndexSplitter::drop_if_abandoned(StoredRange target) {
   target.require_unchanged(commit);
   commit.erase(keys::bucket_state(target.record.id));
   commit.erase(keys::split_request(target.record.id));
-  CO_TRY(co_await commit.run(core_.client, target.group, mem::Purpose::internal, deadline()));
-  co_return Result<void>{};
+  co_return co_await commit.run_unless_blocked(core_, target.group, deadline());
 }
 
 Task<void> IndexSplitter::run(Id128 id) {
@@ -312,8 +309,7 @@ Task<Result<void>> IndexSplitter::end_split(StoredRange source) {
     Commit start;
     start.require_present(Guard::bucket, keys::bucket_state(source.bucket()));
     start.put(keys::bound(keys::kRangeStarts, source.bucket(), range.end), control::id_bytes(range.target));
-    CO_TRY(co_await start.run(core_.client, core_.client.group_of_key(source.bucket()), mem::Purpose::internal,
-                              deadline()));
+    CO_TRY(co_await start.run_unless_blocked(core_, core_.client.group_of_key(source.bucket()), deadline()));
   }
   const engine::GroupId group = core_.client.group_of_key(std::exchange(range.target, {}));
   range.versions_to_move = 0;

@@ -92,9 +92,7 @@ Task<Result<bool>> may_have_lost_objects(const Base& base, client::CallContext c
 Task<Result<void>> request_loss_search(const Base& base) {
   Commit commit;
   commit.put(std::string(keys::kLossSuspected), Id128::random(base.loop.rng()).to_string());
-  CO_TRY(co_await commit.run(base.client, base.client.system_group(), mem::Purpose::internal,
-                             base.loop.now() + kLossWatchInterval));
-  co_return Result<void>();
+  co_return co_await commit.run_unless_blocked(base, base.client.system_group(), base.loop.now() + kLossWatchInterval);
 }
 
 LossWatch::LossWatch(const Base& base, Signs signs, Reaper::KeyVersion key_version)

@@ -38,9 +38,7 @@ Task<Result<void>> queue_delete(const Base& base, DataRef data) {
   CO_TRY(stripes_of(base, data));
   Commit commit;
   commit.put(keys::garbage(base.wall.unix_ns(), data.id.lease()), GarbageRecord{.data = {data}}.encode());
-  CO_TRY(co_await commit.run(base.client, base.client.system_group(), mem::Purpose::internal,
-                             base.background_call().deadline));
-  co_return Result<void>();
+  co_return co_await commit.run_unless_blocked(base, base.client.system_group(), base.background_call().deadline);
 }
 
 }  // namespace cairn::object

@@ -155,8 +155,7 @@ Task<Result<void>> audit_replicas(ReplicationContext* context, std::string name)
   commit.require_absent(Guard::record, keys::space_prefix(keys::kReplicationScans, bucket->id));
   commit.put(key, job.encode());
   if (missing && *missing) commit.put(keys::space_prefix(keys::kLostReplicas, bucket->id), "");
-  CO_TRY(co_await commit.run(core.client, group, mem::Purpose::internal, core.background_call().deadline));
-  co_return Result<void>();
+  co_return co_await commit.run_unless_blocked(core, group, core.background_call().deadline);
 }
 
 }  // namespace cairn::object

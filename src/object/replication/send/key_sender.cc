@@ -108,8 +108,7 @@ Task<Result<void>> rewrite_mark(const Core* core, engine::GroupId group, kv::Key
   Commit commit;
   commit.require_unchanged(Guard::record, stored.key, std::move(stored.value));
   mark ? commit.put(stored.key, mark->encode()) : commit.erase(stored.key);
-  CO_TRY(co_await commit.run(core->client, group, mem::Purpose::internal, core->background_call().deadline));
-  co_return Result<void>();
+  co_return co_await commit.run_unless_blocked(*core, group, core->background_call().deadline);
 }
 
 Task<Result<void>> KeySender::process(const StoredMark* mark) {

@@ -103,9 +103,7 @@ Task<Result<void>> MarkQueue::drop_page(std::vector<kv::KeyValue> items) {
   Commit commit;
   commit.require_absent(Guard::bucket, keys::bucket_state(keys::bucket_of(prefix_)));
   for (kv::KeyValue& item : items) commit.erase(std::move(item.key));
-  CO_TRY(co_await commit.run(context_.core.client, group_, mem::Purpose::internal,
-                             context_.core.background_call().deadline));
-  co_return Result<void>();
+  co_return co_await commit.run_unless_blocked(context_.core, group_, context_.core.background_call().deadline);
 }
 
 Task<Result<bool>> MarkQueue::start_page(std::vector<kv::KeyValue> items) {

@@ -47,9 +47,7 @@ Task<Result<void>> forget_replicas(Core* core, Id128 range) {
   commit.erase(keys::space_prefix(keys::kHasReplicas, range));
   commit.erase(keys::space_prefix(keys::kReplicaAudits, range));
   commit.erase(keys::space_prefix(keys::kLostReplicas, range));
-  CO_TRY(co_await commit.run(core->client, core->client.group_of_key(range), mem::Purpose::internal,
-                             core->background_call().deadline));
-  co_return Result<void>();
+  co_return co_await commit.run_unless_blocked(*core, core->client.group_of_key(range), core->background_call().deadline);
 }
 
 }  // namespace
