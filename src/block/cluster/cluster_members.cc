@@ -116,8 +116,9 @@ Task<void> ClusterManager::keep_member(Term* term, std::shared_ptr<Member> membe
   if (fenced && member->remote) member->remote->end();
   co_await member->joining.join();
   if (token.cancelled()) co_return;
-  co_await (owner.direct ? volumes_->admission().remove_direct(owner.direct->slot())
-                         : volumes_->admission().remove_gateway(owner.number, member->remote ? &*member->remote : nullptr));
+  co_await (owner.direct
+                ? volumes_->admission().remove_direct(owner.direct->slot())
+                : volumes_->admission().remove_gateway(owner.number, member->remote ? &*member->remote : nullptr));
   if (member->remote) co_await member->remote->join();
   if (stays_listed && (!co_await release_spc2_holders(&context_.loop, volumes_, owner.number, token) ||
                        !co_await replace_session(term, revoked, std::nullopt)))
@@ -187,9 +188,9 @@ Task<void> ClusterManager::introduce(Term* term, Member* member) {
   while (!term->survivor && !term->open && !member->inherited) {
     if (!co_await term->changed.wait(member->joining.token())) co_return;
   }
-  const auto added =
-      co_await volumes_->admission().add_gateway(member->remote->gateway(), &*member->remote,
-                                     call_within(kIntroductionTimeout, member->joining.token()), member->is_node);
+  const auto added = co_await volumes_->admission().add_gateway(
+      member->remote->gateway(), &*member->remote, call_within(kIntroductionTimeout, member->joining.token()),
+      member->is_node);
   if (!added) member->dropped.set();
   if (member->dropped.is_set()) co_return;
   member->inherited = false;

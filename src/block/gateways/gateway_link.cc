@@ -184,7 +184,6 @@ Task<void> GatewayLink::run_step(std::shared_ptr<Step> step, StepKind kind, std:
   step->ended.set();
 }
 
-
 Task<Result<void>> GatewayLink::reserve(Id128 volume, ReservationCommand command, Time deadline) {
   const auto channel = channel_;
   if (channel == nullptr) co_return Error(Errc::unavailable, "the node is unreachable");

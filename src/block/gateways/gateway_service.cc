@@ -160,7 +160,8 @@ Task<void> GatewayService::watch(Id128 client, Session* session) {
   co_await context_.expel(session->client);
   remote.end();
   co_await session->joining.join();
-  co_await (direct ? manager.admission().remove_direct(direct->slot()) : manager.admission().remove_gateway(number, &remote));
+  co_await (direct ? manager.admission().remove_direct(direct->slot())
+                   : manager.admission().remove_gateway(number, &remote));
   co_await remote.join();
   if (!scope_.token().cancelled() && !direct) scope_.spawn(&GatewayService::release_later, this, number);
   sessions_.erase(client);

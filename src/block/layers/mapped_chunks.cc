@@ -11,7 +11,6 @@ namespace {
 
 constexpr size_t kPageOfChunks = 1000;
 
-
 }  // namespace
 
 Task<Result<std::vector<uint32_t>>> mapped_chunks(client::Client& client, std::vector<LayerRecord> layers,

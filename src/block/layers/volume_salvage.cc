@@ -14,7 +14,6 @@
 namespace cairn::block {
 namespace {
 
-
 uint64_t volume_offset_of(engine::ChunkId chunk) {
   return uint64_t{LayerId::number_of_chunk(chunk)} * engine::kChunkBytes;
 }

@@ -13,8 +13,8 @@
 #include "block/edit_steps.h"
 #include "block/targets/member_numbers.h"
 #include "block/targets/target_names.h"
-#include "control/cluster_map.h"
 #include "block/volume_manager.h"
+#include "control/cluster_map.h"
 
 namespace cairn::block {
 namespace {
@@ -136,7 +136,7 @@ Task<Result<void>> VolumeManager::detach(std::string target, std::string volume,
 }
 
 Task<Result<void>> VolumeManager::admit_host(std::string target, std::string name, Revise<HostEntry> revise,
-                                           CallContext context) {
+                                             CallContext context) {
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
         TRY(TargetRecord of, find_target(edit.next(), target));

@@ -12,9 +12,9 @@
 #include "block/edit_steps.h"
 #include "block/manager/loss_acceptance.h"
 #include "block/targets/member_numbers.h"
+#include "block/volume_manager.h"
 #include "control/cluster_map.h"
 #include "control/pool_names.h"
-#include "block/volume_manager.h"
 
 namespace cairn::block {
 namespace {
@@ -193,7 +193,8 @@ Task<Result<void>> VolumeManager::remove(std::string name, bool with_snapshots, 
       context);
 }
 
-Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, NewSnapshot snapshot, CallContext context) {
+Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, NewSnapshot snapshot,
+                                           CallContext context) {
   const int64_t now = wall_.unix_ns();
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
@@ -221,8 +222,8 @@ Task<Result<void>> VolumeManager::snapshot(std::vector<std::string> volumes, New
       context);
 }
 
-Task<Result<void>> VolumeManager::label_snapshot(std::string volume, std::string snapshot, Revise<ResourceLabels> revise,
-                                               CallContext context) {
+Task<Result<void>> VolumeManager::label_snapshot(std::string volume, std::string snapshot,
+                                                 Revise<ResourceLabels> revise, CallContext context) {
   co_return co_await changes_.change(
       [&](CatalogEdit& edit) -> Result<void> {
         TRY(const VolumeRecord of, find_volume(edit.next(), volume));

@@ -179,16 +179,6 @@ std::vector<DirectClient> VolumeManager::direct_clients_of(Id128 volume) const {
   return hosts_.direct_clients_of(volume);
 }
 
-
-
-
-
-
-
-
-
-
-
 Task<Result<void>> VolumeManager::resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
   CO_TRY(co_await resizer_.resize(name, bytes, may_shrink, context));
   // If this fails, the groups still split as they fill.
@@ -207,14 +197,6 @@ Task<Result<void>> VolumeManager::widen(std::string name, uint32_t width, CallCo
   return widths_.widen(std::move(name), width, context);
 }
 
-
-
-
-
-
-
-
-
 Task<Result<void>> VolumeManager::reserve(Id128 volume, ReservationCommand command, CallContext context) {
   return initiators_.reserve(volume, std::move(command), context);
 }
@@ -229,10 +211,6 @@ Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, Call
 }
 
 Task<Result<void>> VolumeManager::release_hosts_of(uint16_t gateway) { return initiators_.release_hosts_of(gateway); }
-
-
-
-
 
 Task<Result<void>> VolumeManager::forget_gateway(uint16_t number, CallContext context) {
   return admission_.forget_gateway(number, context);

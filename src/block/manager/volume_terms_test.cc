@@ -28,7 +28,8 @@ class VolumeTerms : public ::testing::Test {
     world.loop.run(&VolumeManager::end_term, world.manager.get());
     elect(epoch);
     ASSERT_TRUE(world.run(&VolumeManager::begin_term, ManagerRecord{epoch}.condition(), Paths()));
-    ASSERT_TRUE(world.loop.run([this] { return world.manager->admission().add_gateway({.number = 1}, world.hosts[0].get(), {}); }));
+    ASSERT_TRUE(world.loop.run(
+        [this] { return world.manager->admission().add_gateway({.number = 1}, world.hosts[0].get(), {}); }));
   }
   void open_term() { ASSERT_TRUE(world.run(&VolumeManager::open_term, VolumeManager::PowerLoss::no)); }
   Result<void> snapshot() {

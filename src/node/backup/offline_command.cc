@@ -30,9 +30,9 @@ struct OfflineOptions {
 
 void print_offline_progress(const backup::Progress& progress, const system::ProgressLine& line) {
   const std::string total = progress.total_bytes == 0 ? "" : " of " + format_size(progress.total_bytes);
-  line.show(fmt::format("{}{}, {} downloaded", format_size(progress.done_bytes), total, format_size(progress.transferred_bytes)));
+  line.show(fmt::format("{}{}, {} downloaded", format_size(progress.done_bytes), total,
+                        format_size(progress.transferred_bytes)));
 }
-
 
 Result<json> run_offline_request(OfflineRequest request, bool shows_progress) {
   StopSignals signals;

@@ -25,9 +25,6 @@
 namespace cairn::node {
 namespace {
 
-
-
-
 std::optional<control::PoolId> find_pool_even_if_removed(const control::ClusterMap& map, const std::string& name) {
   const auto found = std::ranges::find(map.pools, name, &control::PoolEntry::name);
   if (found == map.pools.end()) return control::find_pool(map, name);
@@ -96,8 +93,9 @@ ClusterAgent::ClusterAgent(const NodeContext& node, Enrolment& enrolment, NodeMa
   member_.register_with(node.storage().server());
   // Any reactor may lead the system group, and then sweeps for removed nodes.
   for (const auto& part : node.parts.all()) {
-    part->storage().janitor().set_sweep_gate(
-        [this, from = part.get()] { return node_.parts.first().worker().ask(from->reactor(), &cluster::Member::check_may_sweep, &member_); });
+    part->storage().janitor().set_sweep_gate([this, from = part.get()] {
+      return node_.parts.first().worker().ask(from->reactor(), &cluster::Member::check_may_sweep, &member_);
+    });
   }
   if (enrolment_.plane() == nullptr) return;
   for (const auto& part : node.parts.all()) part->storage().groups().peers()->set_gate({.closed = true});

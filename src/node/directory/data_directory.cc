@@ -137,7 +137,6 @@ Result<DataDirectory> DataDirectory::open(const std::string& path, Rng& rng, con
   return directory;
 }
 
-
 Result<void> DataDirectory::load_or_create_identity(Rng& rng, const WallClock& clock) {
   const std::string path = path_ + "/node.json";
   if (!exists(path)) {

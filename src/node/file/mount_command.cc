@@ -100,8 +100,8 @@ class MountProcess {
     ::_exit(kExitError);
   }
   Task<void> close() {
- mount_.reset();
- co_await remote_.close();
+    mount_.reset();
+    co_await remote_.close();
   }
 
   Worker worker_;

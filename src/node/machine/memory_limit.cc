@@ -50,7 +50,6 @@ uint64_t tightest(const std::string& mount, std::string group, GroupLimit limit_
   }
 }
 
-
 uint64_t limit_of_controller(const std::string& root, const std::string& controller, GroupLimit limit_in) {
   const std::string version_one_mount = root + "/sys/fs/cgroup/" + controller;
   const auto membership = read_small_file(root + "/proc/self/cgroup");

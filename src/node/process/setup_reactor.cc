@@ -7,7 +7,6 @@ namespace {
 
 constexpr size_t kMemory = size_t{16} << 20;
 
-
 }  // namespace
 
 Result<std::unique_ptr<SetupReactor>> SetupReactor::create(Rng& rng) {

@@ -47,7 +47,8 @@ Task<Result<void>> forget_replicas(Core* core, Id128 range) {
   commit.erase(keys::space_prefix(keys::kHasReplicas, range));
   commit.erase(keys::space_prefix(keys::kReplicaAudits, range));
   commit.erase(keys::space_prefix(keys::kLostReplicas, range));
-  co_return co_await commit.run_unless_blocked(*core, core->client.group_of_key(range), core->background_call().deadline);
+  co_return co_await commit.run_unless_blocked(*core, core->client.group_of_key(range),
+                                               core->background_call().deadline);
 }
 
 }  // namespace
