@@ -45,14 +45,13 @@
 #include "block/manager/host_admission.h"
 #include "block/manager/host_control.h"
 #include "block/manager/host_set.h"
-#include "block/manager/initiator_edits.h"
 #include "block/manager/manager_term.h"
 #include "block/manager/number_guard.h"
 #include "block/manager/requests.h"
 #include "block/manager/staged_volumes.h"
-#include "block/manager/volume_resizer.h"
 #include "block/placement/current_leader.h"
 #include "block/placement/volume_widths.h"
+#include "block/volumes/stored_volume.h"
 #include "reactor/loop.h"
 #include "reactor/sync.h"
 
@@ -191,9 +190,12 @@ class VolumeManager final : public CatalogKeeper {
   Task<Result<void>> try_to_start(CallContext context);
   Task<void> start_later();
   void start_cleaner();
+  Task<Result<void>> change_size(std::string name, uint64_t bytes, bool may_shrink, CallContext context);
+  Task<Result<void>> clear(VolumeRecord volume, std::vector<LayerRecord> layers, Range range, CallContext context);
 
   Loop& loop_;
   client::Client& client_;
+  mem::Pool& pool_;
   const WallClock& wall_;
   // Whoever needs both locks takes them in this order.
   Semaphore resize_lock_;
@@ -208,8 +210,6 @@ class VolumeManager final : public CatalogKeeper {
   ChangeQueue changes_;
   VolumeWidths widths_;
   StagedVolumes staged_;
-  InitiatorEdits initiators_;
-  VolumeResizer resizer_;
   LayerCleaner cleaner_;
 };
 

@@ -1,11 +1,15 @@
-#include "block/manager/initiator_edits.h"
-
+// VolumeManager: the changes that initiators cause: reservations, and joining a family for a range clone.
+//
+// Invariants:
+// - A command that fences an initiator pauses the volume, so none of its writes is in flight afterwards.
+// - A receipt is checked under the change lock and stored in the batch of its change, which therefore applies once.
 #include <utility>
 
 #include "base/log.h"
 #include "block/edit_steps.h"
 #include "block/gateways/spc2_holders.h"
 #include "block/manager/waiting.h"
+#include "block/volume_manager.h"
 #include "reactor/turn.h"
 
 namespace cairn::block {
@@ -24,22 +28,14 @@ Result<void> edit_reservations(CatalogEdit& edit, Id128 volume, const Reservatio
 
 }  // namespace
 
-Result<void> forget_reservations(CatalogEdit& edit) {
-  const auto reservations = edit.next().reservations;
-  for (const auto& [volume, record] : reservations) {
-    if (!record.state.keep_through_power_loss) edit.erase(record);
-  }
-  return {};
-}
-
-Task<Result<void>> InitiatorEdits::reserve(Id128 volume, ReservationCommand command, CallContext context) {
+Task<Result<void>> VolumeManager::reserve(Id128 volume, ReservationCommand command, CallContext context) {
   return changes_.change(
       [volume, command = std::move(command)](CatalogEdit& edit) { return edit_reservations(edit, volume, command); },
       context);
 }
 
-Task<Result<void>> InitiatorEdits::reserve_once(Id128 volume, ReservationCommand command, kv::Mutation receipt,
-                                                CallContext context) {
+Task<Result<void>> VolumeManager::reserve_once(Id128 volume, ReservationCommand command, kv::Mutation receipt,
+                                               CallContext context) {
   CO_TRY(co_await changes_.wait_to_change(context));
   const Turn turn(change_lock_);
   CO_TRY(const auto stored, co_await client_.kv_get(client_.system_group(), receipt.key, context));
@@ -52,7 +48,7 @@ Task<Result<void>> InitiatorEdits::reserve_once(Id128 volume, ReservationCommand
       context);
 }
 
-Task<Result<void>> InitiatorEdits::join_family(Id128 volume, Id128 relative, CallContext context) {
+Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, CallContext context) {
   return changes_.change(
       [=](CatalogEdit& edit) -> Result<void> {
         const VolumeRecord* found = edit.next().find(volume);
@@ -83,7 +79,7 @@ Task<Result<void>> InitiatorEdits::join_family(Id128 volume, Id128 relative, Cal
 }
 
 // RESERVE of SPC-2 goes with its initiator, and nobody else can tell that it has gone. It tries once.
-Task<Result<void>> InitiatorEdits::release_hosts_of(uint16_t gateway) {
+Task<Result<void>> VolumeManager::release_hosts_of(uint16_t gateway) {
   (void)co_await change_lock_.take();
   const Turn turn(change_lock_);
   if (!has_spc2_holders(changes_.catalog(), gateway)) co_return Result<void>{};

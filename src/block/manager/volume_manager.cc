@@ -18,10 +18,23 @@
 #include "reactor/turn.h"
 
 namespace cairn::block {
+namespace {
+
+// An editor that erases the reservations that do not persist through power loss.
+Result<void> forget_reservations(CatalogEdit& edit) {
+  const auto reservations = edit.next().reservations;
+  for (const auto& [volume, record] : reservations) {
+    if (!record.state.keep_through_power_loss) edit.erase(record);
+  }
+  return {};
+}
+
+}  // namespace
 
 VolumeManager::VolumeManager(const Context& context)
     : loop_(context.loop),
       client_(context.client),
+      pool_(context.pool),
       wall_(context.wall),
       resize_lock_(loop_, 1),
       change_lock_(loop_, 1),
@@ -34,8 +47,6 @@ VolumeManager::VolumeManager(const Context& context)
       changes_(loop_, term_, committer_, numbers_, backup_, change_lock_, [this] { cleaner_.look(); }),
       widths_(client_, changes_, context.surveyor),
       staged_(loop_, client_, context.wall, changes_, numbers_, widths_),
-      initiators_(loop_, client_, term_, changes_, change_lock_),
-      resizer_(loop_, client_, context.pool, changes_, initiators_, resize_lock_),
       cleaner_(loop_, client_, changes_, backup_) {}
 
 Task<Result<void>> VolumeManager::start(CallContext context) {
@@ -180,7 +191,7 @@ std::vector<DirectClient> VolumeManager::direct_clients_of(Id128 volume) const {
 }
 
 Task<Result<void>> VolumeManager::resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
-  CO_TRY(co_await resizer_.resize(name, bytes, may_shrink, context));
+  CO_TRY(co_await change_size(name, bytes, may_shrink, context));
   // If this fails, the groups still split as they fill.
   (void)co_await widths_.follow_size(std::move(name), context);
   co_return Result<void>();
@@ -196,21 +207,6 @@ Task<std::optional<CurrentLeader>> VolumeManager::current_leader(std::string nam
 Task<Result<void>> VolumeManager::widen(std::string name, uint32_t width, CallContext context) {
   return widths_.widen(std::move(name), width, context);
 }
-
-Task<Result<void>> VolumeManager::reserve(Id128 volume, ReservationCommand command, CallContext context) {
-  return initiators_.reserve(volume, std::move(command), context);
-}
-
-Task<Result<void>> VolumeManager::reserve_once(Id128 volume, ReservationCommand command, kv::Mutation receipt,
-                                               CallContext context) {
-  return initiators_.reserve_once(volume, std::move(command), std::move(receipt), context);
-}
-
-Task<Result<void>> VolumeManager::join_family(Id128 volume, Id128 relative, CallContext context) {
-  return initiators_.join_family(volume, relative, context);
-}
-
-Task<Result<void>> VolumeManager::release_hosts_of(uint16_t gateway) { return initiators_.release_hosts_of(gateway); }
 
 Task<Result<void>> VolumeManager::forget_gateway(uint16_t number, CallContext context) {
   return admission_.forget_gateway(number, context);

@@ -1,5 +1,8 @@
-#include "block/manager/volume_resizer.h"
-
+// VolumeManager: changes a volume's size, and discards the data between the old size and the new one.
+//
+// Invariants:
+// - A range is discarded before the volume grows into it, so data from an earlier, larger size never reappears.
+// - Discards run under the resize lock, so no other resize puts their range into use. Other changes go on meanwhile.
 #include <fmt/core.h>
 
 #include <utility>
@@ -8,11 +11,12 @@
 #include "block/direct/guest_record.h"
 #include "block/edit_steps.h"
 #include "block/manager/waiting.h"
+#include "block/volume_manager.h"
 #include "reactor/turn.h"
 
 namespace cairn::block {
 
-Task<Result<void>> VolumeResizer::resize(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
+Task<Result<void>> VolumeManager::change_size(std::string name, uint64_t bytes, bool may_shrink, CallContext context) {
   CO_TRY(co_await wait_for_turn(loop_, &resize_lock_, context));
   const Turn turn(resize_lock_);
   // An empty change confirms the term and settles the catalog: what is beyond the size in an old one may be in use.
@@ -45,11 +49,11 @@ Task<Result<void>> VolumeResizer::resize(std::string name, uint64_t bytes, bool 
   co_return Result<void>{};
 }
 
-Task<Result<void>> VolumeResizer::clear(VolumeRecord volume, std::vector<LayerRecord> layers, Range range,
+Task<Result<void>> VolumeManager::clear(VolumeRecord volume, std::vector<LayerRecord> layers, Range range,
                                         CallContext context) {
   ASSERT(resize_lock_.available() == 0);
   VolumeInfo info{.id = volume.id, .bytes = range.end(), .block_bytes = volume.block_bytes};
-  StoredVolume whole({loop_, client_, pool_, keeper_}, std::move(info), std::move(layers));
+  StoredVolume whole({loop_, client_, pool_, *this}, std::move(info), std::move(layers));
   co_return co_await whole.discard(range, context);
 }
 
