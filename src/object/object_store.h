@@ -176,6 +176,13 @@ struct ListResult {
   bool next_is_prefix = false;
   // Of list_versions: the next page's after_version. It may name a null version by its place, and not as null.
   VersionId next_version = kNullVersion;
+
+  // Makes a forward query of list_versions ask for the page after this one. False: there is none.
+  bool advance(ListQuery& query) const {
+    query.start_after = next;
+    query.after_version = next_version;
+    return truncated;
+  }
 };
 
 struct UploadInfo {

@@ -99,9 +99,7 @@ class LifecyclePass {
         CO_TRY(bucket_, co_await store_.find_bucket(bucket_->info.name, context_));
         CO_TRY(co_await visit(version));
       }
-      if (!page.truncated) break;
-      query.start_after = page.next;
-      query.after_version = page.next_version;
+      if (!page.advance(query)) break;
     }
     co_return Result<void>{};
   }

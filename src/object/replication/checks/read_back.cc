@@ -123,9 +123,7 @@ Task<Result<void>> mark_for_read_back(ReplicationContext* context, BucketPtr buc
       if (version.delete_marker || is_skipped) continue;
       CO_TRY(co_await mark_version(context, bucket, version.key, version.sequence));
     }
-    if (!page.truncated) co_return Result<void>();
-    query.start_after = page.next;
-    query.after_version = page.next_version;
+    if (!page.advance(query)) co_return Result<void>();
   }
 }
 

@@ -23,9 +23,7 @@ Task<Result<void>> find_pulled(ReplicationContext* context, const ReplicationLin
       if (const auto found = pulled->find(version.replication.original); found != pulled->end())
         found->second = std::max(found->second, version.sequence);
     }
-    if (!page.truncated) co_return Result<void>();
-    query.start_after = page.next;
-    query.after_version = page.next_version;
+    if (!page.advance(query)) co_return Result<void>();
   }
 }
 

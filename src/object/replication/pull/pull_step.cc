@@ -316,9 +316,7 @@ class PullStep {
         if (version.delete_marker && version.replication.state == ReplicationState::completed)
           sequences.insert(version.sequence);
       }
-      if (!page.truncated || sequences.size() >= kMaxRemoteVersions) co_return sequences;
-      query.start_after = page.next;
-      query.after_version = page.next_version;
+      if (!page.advance(query) || sequences.size() >= kMaxRemoteVersions) co_return sequences;
     }
   }
 

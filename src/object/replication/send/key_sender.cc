@@ -95,9 +95,7 @@ Task<Result<bool>> has_delete_marker(ReplicationContext* context, const Replicat
   for (ListQuery query{.prefix = key, .end_before = key + '\0'};;) {
     CO_TRY(const ListResult page, co_await context->store.list_versions(link->name(), query, link->call));
     if (std::ranges::any_of(page.objects, &ObjectInfo::delete_marker)) co_return true;
-    if (!page.truncated) co_return false;
-    query.start_after = page.next;
-    query.after_version = page.next_version;
+    if (!page.advance(query)) co_return false;
   }
 }
 
@@ -393,9 +391,7 @@ Task<Result<std::optional<ObjectInfo>>> KeySender::newest_replicated() {
       if (state == ReplicationState::pending || state == ReplicationState::completed)
         co_return std::optional(std::move(version));
     }
-    if (!page.truncated) co_return std::optional<ObjectInfo>();
-    query.start_after = page.next;
-    query.after_version = page.next_version;
+    if (!page.advance(query)) co_return std::optional<ObjectInfo>();
   }
 }
 

@@ -22,9 +22,7 @@ Task<Result<std::optional<ObjectInfo>>> newest_covered(ReplicationContext* conte
       if (record && replication_rule_for(link->bucket->config, key, *record) != nullptr)
         co_return std::optional(std::move(version));
     }
-    if (!page.truncated) co_return std::optional<ObjectInfo>();
-    query.start_after = page.next;
-    query.after_version = page.next_version;
+    if (!page.advance(query)) co_return std::optional<ObjectInfo>();
   }
 }
 
