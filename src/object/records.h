@@ -88,6 +88,8 @@ struct TablePart {
 struct PartTable {
   std::vector<TablePart> parts{};
 
+  std::vector<DataRef> runs() const;
+
   // invalid_argument when parts have checksums of different algorithms.
   Result<std::string> encode() const;
   static Result<PartTable> decode(std::string_view bytes);

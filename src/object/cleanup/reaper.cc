@@ -237,9 +237,7 @@ Task<Result<void>> Reaper::delete_table(Id128 bucket, DataId table) {
   CO_TRY(const auto bytes, co_await base_.client.kv_get(group_, key, base_.background_call()));
   if (!bytes) co_return Result<void>{};
   CO_TRY(const auto decoded, PartTable::decode(*bytes));
-  std::vector<DataRef> runs;
-  for (const TablePart& part : decoded.parts) runs.push_back(part.data);
-  CO_TRY(co_await delete_all(std::move(runs)));
+  CO_TRY(co_await delete_all(decoded.runs()));
   co_return co_await erase({key});
 }
 

@@ -20,10 +20,7 @@ Error bad_part(uint32_t number) { return {Errc::invalid_argument, fmt::format("p
 
 Task<Result<void>> check_parts(const Base& base, const PartTable* table, UploadCheck level,
                                client::CallContext context) {
-  std::vector<DataRef> runs;
-  runs.reserve(table->parts.size());
-  for (const TablePart& part : table->parts) runs.push_back(part.data);
-  CO_TRY(const auto lost, co_await find_lost_run(&base, std::move(runs), level, context));
+  CO_TRY(const auto lost, co_await find_lost_run(&base, table->runs(), level, context));
   if (lost) co_return bad_part(table->parts[*lost].number);
   co_return Result<void>();
 }

@@ -23,10 +23,7 @@ Error no_key() { return {Errc::not_found, Reason::no_key, "key"}; }
 
 std::vector<DataRef> Objects::Found::runs() const {
   if (!parts) return record.beside_crc ? std::vector<DataRef>() : std::vector{record.data};
-  std::vector<DataRef> runs;
-  runs.reserve(parts->parts.size());
-  for (const TablePart& part : parts->parts) runs.push_back(part.data);
-  return runs;
+  return parts->runs();
 }
 
 Task<Result<KeyState>> Objects::read(Buckets::Ref& ref, const ObjectName& name, CallContext context) {

@@ -143,10 +143,7 @@ Task<Result<std::optional<std::vector<DataRef>>>> LostObjects::runs_of(engine::G
   CO_TRY(const auto bytes, co_await base_.client.kv_get(group, keys::table(bucket, record.data.id), context_));
   if (!bytes) co_return std::optional<Runs>();
   CO_TRY(const auto table, PartTable::decode(*bytes));
-  Runs runs;
-  runs.reserve(table.parts.size());
-  for (const TablePart& part : table.parts) runs.push_back(part.data);
-  co_return std::optional(std::move(runs));
+  co_return std::optional(table.runs());
 }
 
 std::optional<engine::ChunkId> LostObjects::missing_chunk(DataRef run) const {

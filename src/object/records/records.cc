@@ -241,6 +241,12 @@ Result<ObjectRecord> ObjectRecord::decode(std::string_view bytes) {
   return record;
 }
 
+std::vector<DataRef> PartTable::runs() const {
+  std::vector<DataRef> runs(parts.size());
+  std::ranges::transform(parts, runs.begin(), &TablePart::data);
+  return runs;
+}
+
 Result<std::string> PartTable::encode() const {
   proto::PartTable message;
   bool all_md5 = true;
@@ -418,8 +424,7 @@ Result<GarbageRecord> GarbageRecord::decode(std::string_view bytes) {
   GarbageRecord record;
   TRY(record.hold, get_hold(message, kWhat));
   for (const proto::Data& item : message.data()) {
-    TRY(auto data, get_data(item, kWhat));
-    record.data.push_back(data);
+    TRY(record.data.emplace_back(), get_data(item, kWhat));
   }
   TRY(record.bucket, parse_id<Id128>(message.bucket(), kWhat));
   if (!message.table().empty()) {
