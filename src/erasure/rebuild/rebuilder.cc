@@ -6,6 +6,7 @@
 
 #include "erasure/rebuild/list_merge.h"
 #include "reactor/deadline.h"
+#include "reactor/parallel.h"
 
 namespace cairn::erasure {
 namespace {
@@ -33,14 +34,6 @@ bool is_working(const replica::Group& group) {
 }
 
 }  // namespace
-
-struct Rebuilder::Batch {
-  Position& position;
-  std::vector<engine::ChunkId> stripes;
-  bool certain;
-  MissingStripes& left;
-  size_t next = 0;
-};
 
 Rebuilder::Rebuilder(replica::GroupHost& host, FragmentClient& client, FragmentRepair& repair,
                      ParityScrub& parity_scrub)
@@ -253,26 +246,23 @@ Task<void> Rebuilder::compare(Position* position, MissingStripes* left) {
 
 Task<void> Rebuilder::repair_all(Position* position, std::vector<engine::ChunkId> stripes, bool certain,
                                  MissingStripes* left) {
-  Batch batch{.position = *position, .stripes = std::move(stripes), .certain = certain, .left = *left};
-  Scope repairs(client_.loop());
-  for (size_t i = 0; i < std::min(kRepairsAtOnce, batch.stripes.size()); ++i)
-    repairs.spawn(&Rebuilder::repair_next, this, &batch);
-  co_await repairs.join();
+  const auto repair = [&](size_t i) { return repair_stripe(position, stripes[i], certain, left); };
+  (void)co_await in_parallel(client_.loop(), stripes.size(), repair, kRepairsAtOnce);
 }
 
-Task<void> Rebuilder::repair_next(Batch* batch) {
-  Position& position = batch->position;
-  while (batch->next < batch->stripes.size() && !position.gone && !scope_.token().cancelled()) {
-    const engine::ChunkId stripe = batch->stripes[batch->next++];
-    const engine::ChunkId fragment = control::fragment_of(stripe, host_.map().groups[position.group.value].position);
-    // After a split the new group compares its own list.
-    if (!host_.map().holds(position.group, fragment)) continue;
-    const Result<void> repaired = co_await repair_.repair(fragment, FragmentRepair::Pace::as_rebuild, scope_.token());
-    if (repaired || repaired.code() == Errc::not_found) continue;
-    batch->left.add(stripe);
-    batch->left.certain |= batch->certain;
-    position.obstacle = repaired.error().message();
-  }
+// A stripe that can't be repaired is added to `left`. The only error is that the work has to end.
+Task<Result<void>> Rebuilder::repair_stripe(Position* position, engine::ChunkId stripe, bool certain,
+                                            MissingStripes* left) {
+  if (position->gone || scope_.token().cancelled()) co_return Error(Errc::cancelled);
+  const engine::ChunkId fragment = control::fragment_of(stripe, host_.map().groups[position->group.value].position);
+  // After a split the new group compares its own list.
+  if (!host_.map().holds(position->group, fragment)) co_return Result<void>();
+  const Result<void> repaired = co_await repair_.repair(fragment, FragmentRepair::Pace::as_rebuild, scope_.token());
+  if (repaired || repaired.code() == Errc::not_found) co_return Result<void>();
+  left->add(stripe);
+  left->certain |= certain;
+  position->obstacle = repaired.error().message();
+  co_return Result<void>();
 }
 
 }  // namespace cairn::erasure

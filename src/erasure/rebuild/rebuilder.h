@@ -80,7 +80,6 @@ class Rebuilder {
     Time told_at{};
   };
   using PositionPtr = std::shared_ptr<Position>;
-  struct Batch;
 
   Task<void> run();
   void follow_groups();
@@ -92,7 +91,7 @@ class Rebuilder {
   Task<void> work(PositionPtr position);
   Task<void> compare(Position* position, MissingStripes* left);
   Task<void> repair_all(Position* position, std::vector<engine::ChunkId> stripes, bool certain, MissingStripes* left);
-  Task<void> repair_next(Batch* batch);
+  Task<Result<void>> repair_stripe(Position* position, engine::ChunkId stripe, bool certain, MissingStripes* left);
 
   replica::GroupHost& host_;
   FragmentClient& client_;

@@ -7,6 +7,7 @@
 #include "client/pagers.h"
 #include "kv/batch.h"
 #include "object/keys.h"
+#include "reactor/parallel.h"
 
 namespace cairn::object {
 namespace {
@@ -92,13 +93,8 @@ Task<Result<void>> KeyMover::visit_objects(std::string_view tag, const std::vect
   for (size_t at = 0; at < attached.size();) {
     std::vector<kv::Mutation> records;
     while (at < attached.size() && records.size() < kReadsInFlight) records.push_back({std::move(attached[at++]), {}});
-    if (target_) {
-      Result<void> first_error;
-      Scope reads(core_.loop);
-      for (kv::Mutation& record : records) reads.spawn(&KeyMover::fetch, this, &record, &first_error);
-      co_await reads.join();
-      CO_TRY(std::move(first_error));
-    }
+    const auto read = [&](size_t i) { return fetch(&records[i]); };
+    if (target_) CO_TRY(co_await in_parallel(core_.loop, records.size(), read, kReadsInFlight));
     for (kv::Mutation& record : records) {
       // Bytes that are lost stay lost, and don't hold up the split.
       if (target_ && !record.value) continue;
@@ -108,13 +104,9 @@ Task<Result<void>> KeyMover::visit_objects(std::string_view tag, const std::vect
   co_return Result<void>{};
 }
 
-Task<void> KeyMover::fetch(kv::Mutation* record, Result<void>* first_error) {
-  auto value = co_await core_.client.kv_get(group_, record->key, core_.background_call());
-  if (value) {
-    record->value = *std::move(value);
-  } else if (*first_error) {
-    *first_error = std::move(value).error();
-  }
+Task<Result<void>> KeyMover::fetch(kv::Mutation* record) {
+  CO_TRY(record->value, co_await core_.client.kv_get(group_, record->key, core_.background_call()));
+  co_return Result<void>{};
 }
 
 Task<Result<void>> KeyMover::visit_parts(const std::string& upload_key) {

@@ -30,7 +30,7 @@ class KeyMover {
   Task<Result<void>> visit_all();
   Task<Result<void>> visit_objects(std::string_view tag, const std::vector<kv::KeyValue>& items);
   Task<Result<void>> visit_parts(const std::string& upload_key);
-  Task<void> fetch(kv::Mutation* record, Result<void>* first_error);
+  Task<Result<void>> fetch(kv::Mutation* record);
   // Copies or erases one record of the source.
   Task<Result<void>> move(std::string key, std::string value);
   Task<Result<void>> add(kv::Mutation mutation);
