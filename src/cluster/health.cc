@@ -70,11 +70,8 @@ bool waits_for_nodes(const control::ClusterMap& map, engine::GroupId id, const G
 
 std::set<Id128> working_devices(const Survey& survey) {
   std::set<Id128> working;
-  for (const auto& [id, node] : survey.nodes) {
-    if (!node.report) continue;
-    for (const ShardReport& shard : node.report->shards) {
-      if (shard.problem.empty()) working.insert(shard.place.device);
-    }
+  for (const ShardReport* shard : survey.shard_reports()) {
+    if (shard->problem.empty()) working.insert(shard->place.device);
   }
   return working;
 }
@@ -165,11 +162,8 @@ void estimate_rebuild(const Survey& survey, const std::vector<GroupCondition>& g
 // A single node has no controller, and splits and moves its groups by itself.
 bool single_node_has_work(const Survey& survey, const std::vector<GroupCondition>& groups) {
   control::Load load;
-  for (const auto& [id, node] : survey.nodes) {
-    if (!node.report) continue;
-    for (const ShardReport& shard : node.report->shards) {
-      load.shards.push_back({shard.place, shard.total_bytes, shard.free_bytes(), shard.problem.empty()});
-    }
+  for (const ShardReport* shard : survey.shard_reports()) {
+    load.shards.push_back({shard->place, shard->total_bytes, shard->free_bytes(), shard->problem.empty()});
   }
   const auto is_splitting = [](const GroupCondition& group) { return group.leader && !group.stable; };
   if (std::ranges::any_of(groups, is_splitting) || plan_splits(survey, groups)) return true;

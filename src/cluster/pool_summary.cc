@@ -165,11 +165,8 @@ bool is_misplaced(const GroupCondition& group) {
 std::vector<PoolSummary> summarise_pools(const Survey& survey, const std::vector<GroupCondition>& groups) {
   const control::Topology topology(survey.map);
   std::vector<ReportedShard> shards;
-  for (const auto& [id, node] : survey.nodes) {
-    if (!node.report) continue;
-    for (const ShardReport& shard : node.report->shards) {
-      if (const auto slot = topology.find(shard.place)) shards.push_back({.slot = *slot, .report = &shard});
-    }
+  for (const ShardReport* shard : survey.shard_reports()) {
+    if (const auto slot = topology.find(shard->place)) shards.push_back({.slot = *slot, .report = shard});
   }
   std::vector<PoolSummary> pools;
   for (const control::PoolId pool : topology.pools()) {

@@ -280,12 +280,10 @@ Result<NodeReport> NodeReport::decode(std::string_view bytes) {
                                     fault.client());
   }
   for (const std::string& node : message.heard_from()) {
-    TRY(const Id128 id, control::parse_id(node, kWhat));
-    report.heard_from.push_back(id);
+    TRY(report.heard_from.emplace_back(), control::parse_id(node, kWhat));
   }
   for (const std::string& node : message.unheard()) {
-    TRY(const Id128 id, control::parse_id(node, kWhat));
-    report.unheard.push_back(id);
+    TRY(report.unheard.emplace_back(), control::parse_id(node, kWhat));
   }
   report.version = message.version();
   report.format = message.format();

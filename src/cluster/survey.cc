@@ -154,6 +154,15 @@ std::string_view name_of(NodeState state) {
   return "";
 }
 
+std::vector<const ShardReport*> Survey::shard_reports() const {
+  std::vector<const ShardReport*> all;
+  for (const auto& [id, node] : nodes) {
+    if (!node.report) continue;
+    for (const ShardReport& shard : node.report->shards) all.push_back(&shard);
+  }
+  return all;
+}
+
 size_t GroupCondition::whole_replicas() const {
   return static_cast<size_t>(std::ranges::count_if(replicas, &ReplicaCondition::is_whole));
 }

@@ -59,6 +59,8 @@ struct Survey {
   uint64_t unix_s = 0;                                 // when it was taken
 
   bool is_up(const Id128& node) const { return nodes.at(node).state == NodeState::up; }
+  // Of all nodes that are up. They point into `nodes`.
+  std::vector<const ShardReport*> shard_reports() const;
 };
 
 struct ReplicaCondition {

@@ -42,14 +42,11 @@ bool has_small_index_ssds(const Survey& survey, const control::Topology& topolog
   if (!has_mixed_media(map) || std::ranges::none_of(map.pools, has_index_on_ssds)) return false;
   uint64_t ssd_bytes = 0;
   std::map<uint32_t, uint64_t> hard_disk_bytes;
-  for (const auto& [id, node] : survey.nodes) {
-    if (!node.report) continue;
-    for (const ShardReport& shard : node.report->shards) {
-      const auto slot = topology.find(shard.place);
-      if (!slot || !shard.problem.empty()) continue;
-      if (map.devices[slot->device].device_class == kSsdClass) ssd_bytes += shard.total_bytes;
-      if (map.devices[slot->device].device_class == kHddClass) hard_disk_bytes[slot->device] += shard.total_bytes;
-    }
+  for (const ShardReport* shard : survey.shard_reports()) {
+    const auto slot = topology.find(shard->place);
+    if (!slot || !shard->problem.empty()) continue;
+    if (map.devices[slot->device].device_class == kSsdClass) ssd_bytes += shard->total_bytes;
+    if (map.devices[slot->device].device_class == kHddClass) hard_disk_bytes[slot->device] += shard->total_bytes;
   }
   return !hard_disk_bytes.empty() &&
          std::ranges::all_of(hard_disk_bytes, [ssd_bytes](const auto& disk) { return ssd_bytes < disk.second; });
@@ -441,12 +438,9 @@ class ReplicaPlanner {
   // The balancer waits for absent nodes and for whole groups. New space must not.
   void relieve_full_shards() {
     std::vector<bool> is_full(topology_.shard_count());
-    for (const auto& [id, node] : survey_.nodes) {
-      if (!node.report) continue;
-      for (const ShardReport& shard : node.report->shards) {
-        if (shard.free_bytes() >= shard.total_bytes / 100 * (100 - kReliefPercent)) continue;
-        if (const auto slot = topology_.find(shard.place)) is_full[topology_.index_of(*slot)] = true;
-      }
+    for (const ShardReport* shard : survey_.shard_reports()) {
+      if (shard->free_bytes() >= shard->total_bytes / 100 * (100 - kReliefPercent)) continue;
+      if (const auto slot = topology_.find(shard->place)) is_full[topology_.index_of(*slot)] = true;
     }
     std::vector<ShardLoads::Replica> movable;
     for (uint32_t number = 0; number < groups_.size(); ++number) {

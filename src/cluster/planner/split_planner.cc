@@ -9,11 +9,8 @@ namespace cairn::cluster {
 
 std::optional<control::ClusterMap> plan_splits(const Survey& survey, const std::vector<GroupCondition>& groups) {
   control::SplitLoad load;
-  for (const auto& [id, node] : survey.nodes) {
-    if (!node.report) continue;
-    for (const ShardReport& shard : node.report->shards)
-      load.shards.push_back({shard.place, shard.total_bytes, shard.used_bytes + shard.reserve_bytes});
-  }
+  for (const ShardReport* shard : survey.shard_reports())
+    load.shards.push_back({shard->place, shard->total_bytes, shard->used_bytes + shard->reserve_bytes});
   for (size_t number = 0; number < groups.size(); ++number) {
     const GroupCondition& group = groups[number];
     // Rebuilds go first. A group without a leader may never have one again, and must not hold up the others.

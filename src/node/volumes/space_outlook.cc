@@ -27,12 +27,9 @@ SpaceOutlook::SpaceOutlook(cluster::Survey survey)
       topology_(survey_.map),
       groups_(cluster::assess(survey_)),
       shards_(topology_.shard_count()) {
-  for (const auto& [id, node] : survey_.nodes) {
-    if (!node.report) continue;
-    for (const cluster::ShardReport& shard : node.report->shards) {
-      const auto slot = topology_.find(shard.place);
-      if (slot && shard.problem.empty()) shards_[topology_.index_of(*slot)] = {.report = &shard, .slot = *slot};
-    }
+  for (const cluster::ShardReport* shard : survey_.shard_reports()) {
+    const auto slot = topology_.find(shard->place);
+    if (slot && shard->problem.empty()) shards_[topology_.index_of(*slot)] = {.report = shard, .slot = *slot};
   }
   for (const cluster::GroupCondition& group : groups_) {
     if (group.replicas.size() <= group.wanted) continue;
