@@ -15,11 +15,6 @@ constexpr size_t kMaxKnownFamilies = 65'536;
 // One file system without a leader must not block the key's others.
 constexpr Duration kOwnerSearchTimeout = milliseconds(250);
 
-template <typename... Operations>
-bool is_any_of(const file::Operation& operation) {
-  return (std::holds_alternative<Operations>(operation) || ...);
-}
-
 }  // namespace
 
 bool has_file_system(const KeyRecord& key, Id128 id) {
@@ -34,13 +29,13 @@ bool allows_file_request(const KeyRecord& key, const file::Request& request) {
   if (const auto* open = std::get_if<op::Open>(&operation)) return (open->share | open->added).deny == 0;
   if (const auto* renew = std::get_if<op::RenewSession>(&operation))
     return std::ranges::all_of(renew->open_files, [](const file::HeldFile& held) { return held.share.deny == 0; });
-  if (is_any_of<op::GetAttributes, op::Lookup, op::ReadLink, op::ReadDirectory, op::BeginRead, op::Seek, op::GetXattr,
-                op::ListXattrs, op::Describe, op::Close, op::SetLock, op::EndSession>(operation))
+  if (file::is_any_of<op::GetAttributes, op::Lookup, op::ReadLink, op::ReadDirectory, op::BeginRead, op::Seek,
+                      op::GetXattr, op::ListXattrs, op::Describe, op::Close, op::SetLock, op::EndSession>(operation))
     return true;
   return !key.read_only &&
-         is_any_of<op::SetAttributes, op::Create, op::Link, op::Remove, op::Rename, op::Exchange, op::Extend,
-                   op::SetXattr, op::BeginWrite, op::InstallChunk, op::InstallWrite, op::EndWrite, op::BeginAppend,
-                   op::EndAppend, op::BeginClone, op::InstallClone>(operation);
+         file::is_any_of<op::SetAttributes, op::Create, op::Link, op::Remove, op::Rename, op::Exchange, op::Extend,
+                         op::SetXattr, op::BeginWrite, op::InstallChunk, op::InstallWrite, op::EndWrite,
+                         op::BeginAppend, op::EndAppend, op::BeginClone, op::InstallClone>(operation);
 }
 
 void FileRights::expire() {

@@ -6,14 +6,6 @@
 #include "file/codec.h"
 
 namespace cairn::file {
-namespace {
-
-template <typename... T>
-bool is_any_of(const Operation& operation) {
-  return (std::holds_alternative<T>(operation) || ...);
-}
-
-}  // namespace
 
 bool needs_id(const Operation& operation) {
   if (const auto* lock = std::get_if<op::SetLock>(&operation)) return !lock->only_test;

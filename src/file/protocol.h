@@ -393,6 +393,10 @@ using Operation =
                  op::InstallWrite, op::CreateLabeledSnapshot, op::HoldSnapshot, op::Fence, op::Publish, op::ImportInode,
                  op::ImportName, op::ImportXattr, op::GetAcls, op::SetAcls, op::ReadXattrs>;
 
+template <typename... T>
+bool is_any_of(const Operation& operation) {
+  return (std::holds_alternative<T>(operation) || ...);
+}
 // Whether a second execution could have another result. Such a request has an id.
 bool needs_id(const Operation& operation);
 // Whether it is a step of a write or an append.

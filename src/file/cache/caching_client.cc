@@ -19,9 +19,7 @@ constexpr Duration kClosingStallTime = seconds(10);
 // Samba sets it on each new file.
 constexpr std::string_view kDosAttributes = "user.DOSATTRIB";
 
-bool may_remove_file(const Operation& operation) {
-  return std::holds_alternative<op::Remove>(operation) || std::holds_alternative<op::Rename>(operation);
-}
+bool may_remove_file(const Operation& operation) { return is_any_of<op::Remove, op::Rename>(operation); }
 
 // Runs between two epochs, when the buffer can only shrink. LeaseTable::renew() describes the report.
 Task<void> report_buffered_files(FileClient* files, const WriteBuffer* buffer, Id128 file_system, LeaseClaim claim,

@@ -199,9 +199,7 @@ void MetadataCache::apply_change(Entry& entry, const Request& request, const Rep
     if (node == rename->to_directory) set_name(content, rename->to_name, reply.node.inode);
     return;
   }
-  const bool changes_one_name = std::holds_alternative<op::Create>(operation) ||
-                                std::holds_alternative<op::Link>(operation) ||
-                                std::holds_alternative<op::Remove>(operation);
+  const bool changes_one_name = is_any_of<op::Create, op::Link, op::Remove>(operation);
   if (node != request.node || !changes_one_name) drop_content(entry);
 }
 

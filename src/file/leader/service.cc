@@ -25,8 +25,7 @@ void remove_secrets(const Request& request, Reply& reply) {
 
 // Also a request that has timed out may have.
 bool may_have_created_snapshot(const Request& request, const Reply& reply) {
-  return reply.status != Status::exists && (std::holds_alternative<op::CreateSnapshot>(request.operation) ||
-                                            std::holds_alternative<op::CreateLabeledSnapshot>(request.operation));
+  return reply.status != Status::exists && is_any_of<op::CreateSnapshot, op::CreateLabeledSnapshot>(request.operation);
 }
 
 // How long the snapshots that exist now can still be written with a client key.

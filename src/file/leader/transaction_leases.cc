@@ -20,8 +20,7 @@ std::optional<Record> record_before(RecordCache& cache, const std::string& key) 
 
 // The leases on its file that a request is in conflict with, even if it changes no attribute.
 LeaseKinds conflicts_of(const Operation& operation) {
-  if (std::holds_alternative<op::BeginWrite>(operation) || std::holds_alternative<op::BeginAppend>(operation))
-    return kContentLeases;
+  if (is_any_of<op::BeginWrite, op::BeginAppend>(operation)) return kContentLeases;
   const auto* open = std::get_if<op::Open>(&operation);
   if (open != nullptr && open->added.conflicts_with({kMayRead, kMayWrite})) return kOpenLease;
   const auto* lock = std::get_if<op::SetLock>(&operation);
@@ -32,8 +31,7 @@ LeaseKinds conflicts_of(const Operation& operation) {
 bool changes_only_metadata(const Operation& operation) {
   if (const auto* change = std::get_if<op::SetAttributes>(&operation)) return !change->changes.size;
   if (const auto* create = std::get_if<op::Create>(&operation)) return !create->initial.size;
-  return std::holds_alternative<op::SetXattr>(operation) || std::holds_alternative<op::Extend>(operation) ||
-         std::holds_alternative<op::SetAcls>(operation);
+  return is_any_of<op::SetXattr, op::Extend, op::SetAcls>(operation);
 }
 
 FsResult<bool> grants_privileges(Transaction& transaction, uint64_t number) {
@@ -49,9 +47,7 @@ FsResult<bool> grants_privileges(Transaction& transaction, uint64_t number) {
 FsResult<void> check_late_flush(Transaction& transaction, const LeaseTable& leases, const Request& request) {
   const bool has_new_data = leases.is_overwritten(request.node.inode, request.claim);
   if (!has_new_data && !leases.is_overwritten(metadata_key_of(request.node.inode), request.claim)) return {};
-  if (std::holds_alternative<op::SetAttributes>(request.operation) ||
-      std::holds_alternative<op::SetXattr>(request.operation))
-    return Status::io_error;
+  if (is_any_of<op::SetAttributes, op::SetXattr>(request.operation)) return Status::io_error;
   const bool overwrites = std::holds_alternative<op::BeginWrite>(request.operation);
   if (overwrites && has_new_data) return Status::io_error;
   if (!overwrites && !std::holds_alternative<op::BeginAppend>(request.operation)) return {};
@@ -79,9 +75,8 @@ FsResult<void> Transaction::serve(const Request& request) {
   if (!leases.has_holders()) return {};
   request_ = &request;
   // A snapshot must have the buffered writes, and a new quota or export must not fail them.
-  if (std::holds_alternative<op::CreateSnapshot>(operation) || std::holds_alternative<op::SetQuota>(operation) ||
-      std::holds_alternative<op::SetExport>(operation) || std::holds_alternative<op::SetExportWithGroups>(operation) ||
-      std::holds_alternative<op::CreateLabeledSnapshot>(operation) || std::holds_alternative<op::Fence>(operation)) {
+  if (is_any_of<op::CreateSnapshot, op::SetQuota, op::SetExport, op::SetExportWithGroups, op::CreateLabeledSnapshot,
+                op::Fence>(operation)) {
     return wait_unless(leases.recall_everywhere(kWriteLease));
   }
   const LeaseKinds kinds = conflicts_of(operation);
@@ -115,8 +110,7 @@ FsResult<void> Transaction::recall_for_changes() {
     changed_inodes_.emplace_back(inode, before.ctime != 0 ? before.ctime : after.attributes.ctime);
     // A read changes the times too, after a failover. It has no completion.
     if (completion_ && before.links == after.attributes.links &&
-        !std::holds_alternative<op::Rename>(request_->operation) &&
-        !std::holds_alternative<op::Exchange>(request_->operation))
+        !is_any_of<op::Rename, op::Exchange>(request_->operation))
       written.push_back(changes_only_metadata(request_->operation) ? metadata_key_of(inode) : inode);
   }
   TRY(wait_unless(is_free));

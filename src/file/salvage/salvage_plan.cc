@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "engine/geometry.h"
+#include "file/chunk_grants.h"
 #include "file/chunk_versions.h"
 #include "file/leader/keys.h"
 #include "file/leader/records.h"
@@ -36,19 +37,14 @@ Task<Result<void>> find_gaps(FileClient& files, Id128 source, DamagedFile& file,
   co_return Result<void>{};
 }
 
-Id128 start_of_family(Id128 chunk) {
-  const auto parts = control::VersionedChunk::of(chunk);
-  return control::VersionedChunk{.tag = parts.tag, .family = parts.family}.id();
-}
-
 // Ids sort by version before number, so the whole family has to be listed.
 Task<Result<void>> list_stored_versions(FileClient& files, VersionsOfChunks& wanted, CancelToken cancel) {
   constexpr size_t kIdsOfPage = 4096;
   client::Client& client = files.client();
   std::set<std::pair<engine::GroupId, Id128>> families;
-  for (const auto& [chunk, versions] : wanted) families.emplace(client.group_of_chunk(chunk), start_of_family(chunk));
+  for (const auto& [chunk, versions] : wanted) families.emplace(client.group_of_chunk(chunk), family_of_chunk(chunk));
   for (const auto& [group, start] : families) {
-    for (Id128 after = start; start_of_family(after) == start;) {
+    for (Id128 after = start; family_of_chunk(after) == start;) {
       co_await files.loop().yield();
       CO_TRY(const auto page, co_await client.chunk_list(group, after, kIdsOfPage, {.cancel = cancel}));
       if (page.empty()) break;
