@@ -80,9 +80,9 @@ struct Families {
 
 }  // namespace
 
-Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activities, size_t most) {
+Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activities) {
   const std::vector<Used> used = used_volumes(catalog, activities);
-  const size_t shown = std::min(used.size(), most);
+  const size_t shown = std::min(used.size(), kMostVolumesInMetrics);
   Families families;
   for (size_t i = 0; i < shown; ++i) {
     families.add(used[i]);
@@ -93,7 +93,7 @@ Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activiti
           "# HELP volume_not_shown Active volumes beyond the first {}, for which no series are exported.\n"
           "# TYPE volume_not_shown gauge\n"
           "volume_not_shown {}\n",
-          most, used.size() - shown);
+          kMostVolumesInMetrics, used.size() - shown);
 }
 
 }  // namespace cairn::block

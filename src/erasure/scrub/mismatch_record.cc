@@ -26,14 +26,11 @@ constexpr const char* kUnreadMismatchesKey = "parity/unread";
 Task<Result<std::set<engine::ChunkId>>> read_mismatches(FragmentClient* client, CallContext context) {
   std::set<engine::ChunkId> fragments;
   const std::string prefix(kMismatchKeys);
-  for (client::KeyPager pages(client->storage(), control::kSystemGroup,
-                              {.begin = prefix, .end = kv::prefix_end(prefix)});
-       pages.more();) {
-    CO_TRY(const auto items, co_await pages.next(context));
-    for (const kv::KeyValue& item : items) {
-      const auto fragment = Id128::parse(std::string_view(item.key).substr(prefix.size()));
-      if (fragment) fragments.insert(*fragment);
-    }
+  const kv::ScanOptions range{.begin = prefix, .end = kv::prefix_end(prefix)};
+  CO_TRY(const auto items, co_await client::scan_all(client->storage(), control::kSystemGroup, range, context));
+  for (const kv::KeyValue& item : items) {
+    const auto fragment = Id128::parse(std::string_view(item.key).substr(prefix.size()));
+    if (fragment) fragments.insert(*fragment);
   }
   co_return fragments;
 }
