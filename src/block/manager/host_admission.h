@@ -1,4 +1,4 @@
-// HostAdmission: lets gateways and direct clients join and leave the HostSet. volume_manager.h describes the calls.
+// HostAdmission: lets gateways and direct clients join and leave the HostSet.
 //
 // Invariants:
 // - Hosts join and leave under the change lock, so each sees all steps of a change or none.
