@@ -80,9 +80,9 @@ struct Families {
 
 }  // namespace
 
-Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activities) {
+Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activities, size_t most) {
   const std::vector<Used> used = used_volumes(catalog, activities);
-  const size_t shown = std::min(used.size(), kMostVolumesInMetrics);
+  const size_t shown = std::min(used.size(), most);
   Families families;
   for (size_t i = 0; i < shown; ++i) {
     families.add(used[i]);
@@ -93,7 +93,7 @@ Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activiti
           "# HELP volume_not_shown Active volumes beyond the first {}, for which no series are exported.\n"
           "# TYPE volume_not_shown gauge\n"
           "volume_not_shown {}\n",
-          kMostVolumesInMetrics, used.size() - shown);
+          most, used.size() - shown);
 }
 
 }  // namespace cairn::block

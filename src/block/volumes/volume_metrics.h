@@ -16,6 +16,7 @@ namespace cairn::block {
 inline constexpr size_t kMostVolumesInMetrics = 1000;
 
 // Lets others run in between.
-Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activities);
+Task<std::string> expose(Loop& loop, const Catalog& catalog, Activities activities,
+                         size_t most = kMostVolumesInMetrics);
 
 }  // namespace cairn::block
