@@ -97,7 +97,7 @@ JsonTask list_file_systems(const Call& call) {
   };
   CO_TRY(const auto all, co_await file_catalog(call).list(call.client_context(), selects));
   for (const file::FileSystem& file_system : all) page.add(file_system_json(file_system));
-co_return page.answer("file_systems");
+  co_return page.answer("file_systems");
 }
 
 JsonTask create_file_system(const Call& call) {
