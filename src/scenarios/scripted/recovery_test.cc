@@ -1,5 +1,6 @@
 // Replicas that go back to an earlier state, and groups that lose their quorum for good.
 #include <algorithm>
+#include <bit>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -281,7 +282,8 @@ struct StaleReplicaTest : RecoveryTest {
     ASSERT_EQ(world.sim.run_until(is_half_copied, seconds(30)), Simulator::Stop::done);
     a.stop(End::power_loss);
     c.stop(End::power_loss);
-    ASSERT_LT(b.shard().stat(chunk(2))->size, 1536 * kKiB);
+    const uint64_t units = world.sim.run(b.loop(), &engine::Shard::mapped_units, &b.shard(), chunk(2));
+    ASSERT_LT(std::popcount(units) * engine::kUnitBytes, 2 * 512 * kKiB);
   }
   void expect_recovery_from_b() {
     EXPECT_EQ(recover(), std::vector{GroupLoss::partial_copy});
