@@ -95,7 +95,7 @@ class FileCopyTest(files.FileTest):
             expected = describe(root / ".snapshots/s")
             used = self.usage()
             (root / "a/b/c/large").write_bytes(b"later")
-        whole, stepped, raced = (self.new_destination(suffix) for suffix in ("whole", "stepped", "raced"))
+        whole, stepped, raced, repeated = (self.new_destination(suffix) for suffix in ("whole", "stepped", "raced", "repeated"))
         while not self.part(whole)["complete"]:
             pass
 
@@ -114,8 +114,9 @@ class FileCopyTest(files.FileTest):
                 self.assertTrue(reply.status == 200 or "send this one again" in str(reply.body), reply.body)
         with concurrent.futures.ThreadPoolExecutor(3) as threads:
             list(threads.map(race, range(3)))
+            list(threads.map(lambda _: self.fs("copy", self.source, repeated), range(2)))
 
-        for name in (whole, stepped, raced):
+        for name in (whole, stepped, raced, repeated):
             with self.subTest(name), files.mounted(self.node, name) as (root, _):
                 self.assertEqual(describe(root), expected)
                 self.assertLessEqual(self.fs("show", name)["usage"]["bytes"], used["bytes"] + MIB)

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/blocking_backoff.h"
 #include "base/units.h"
 #include "cli/backup/options.h"
 #include "cli/files/file_systems.h"
@@ -39,6 +40,14 @@ std::expected<bool, Failure> prepare_copy_destination(const Session& session, co
   return true;
 }
 
+// The last part of an interrupted command may still be running on the node.
+AdminClient::Answer copy_next_part(const Session& session, const std::string& source, const std::string& name) {
+  for (BlockingBackoff backoff({milliseconds(200)}, seconds(10));;) {
+    auto part = session.client.post(file_system_path(name) + "/copy", json{{"source", source}});
+    if (part || part.error().code != "busy" || !backoff.wait()) return part;
+  }
+}
+
 Printed copy_file_system(Session& session, json given) {
   const std::string source = take_member(given, "source");
   const std::string name = text_of(given, "name");
@@ -46,7 +55,7 @@ Printed copy_file_system(Session& session, json given) {
   TRY(const auto is_new, prepare_copy_destination(session, given));
   const system::ProgressLine progress(!session.json);
   for (;;) {
-    auto part = session.client.post(file_system_path(name) + "/copy", json{{"source", source}});
+    auto part = copy_next_part(session, source, name);
     if (!part) {
       // It would keep the pool full for everybody.
       if (is_new && part.error().code == "no_space" && session.client.remove(file_system_path(name) + "?force=true"))
