@@ -8,6 +8,7 @@ import re
 import signal
 import socket
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
@@ -114,6 +115,25 @@ class Shares(files.FileTest, smb.Assertions):
         self.fs("quota", self.name, "--size", "1MiB")
         (self.tmp / "large").write_bytes(payload.make(1, 3 << 20))
         self.assertIn("NT_STATUS_DISK_FULL", self.client(f"lcd {self.tmp}; put large", check=False))
+
+    def test_a_full_quota_never_leaves_a_flush_without_a_response(self):
+        self.share()
+        data = payload.make(1, 60_000)
+
+        def overfill(client, write_through):
+            handle = client.open("f")
+            for number in range(25):
+                client.write(handle, number * len(data), data, write_through=write_through)
+            client.flush(handle)
+
+        client = self.session(timeout=30)
+        self.fs("quota", self.name, "--size", "1MiB")
+        # The mount has seldom seen the quota by now.
+        with self.assertRaises((ConnectionError, smb.SmbError)):
+            overfill(client, False)
+        time.sleep(3)
+        for write_through in (False, True):
+            self.assert_status("DISK_FULL", overfill, self.session(timeout=30), write_through)
 
     def test_access_ends_with_its_reason(self):
         # To Samba, this name could be everybody's SID, and the password has all that means something in its files.

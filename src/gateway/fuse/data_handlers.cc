@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <climits>
+#include <csignal>
 #include <string>
 #include <vector>
 
@@ -154,8 +155,9 @@ Task<Status> DataHandlers::store(fuse_req_t request, fuse_ino_t id, fuse_file_in
   file::Reply reply{.node = wanted.node};
   const bool is_direct = (info.fh & kDirectHandle) != 0;
   // A mapping's pages may come after the last close, when nobody could be told of an error.
-  if (mount_.write_back && info.writepage == 0 && (info.flags & (O_DIRECT | O_DSYNC)) == 0 &&
-      mount_.client.errors().for_close({id, info.fh}) == Status::ok &&
+  mount_.bufferable_bytes -= std::ssize(borrowed);
+  if (mount_.write_back && mount_.bufferable_bytes >= 0 && info.writepage == 0 &&
+      (info.flags & (O_DIRECT | O_DSYNC)) == 0 && mount_.client.errors().for_close({id, info.fh}) == Status::ok &&
       !mount_.unbuffered.is_writing(id, offset, borrowed.size()) &&
       !(is_direct && mount_.client.may_have_privileges(wanted.node)))
     reply.file.after = mount_.client.buffer(wanted, info.fh, place, borrowed);
@@ -205,7 +207,10 @@ Task<void> DataHandlers::write(fuse_req_t request, fuse_ino_t id, fuse_file_info
 Task<void> DataHandlers::sync(fuse_req_t request, fuse_ino_t id, uint64_t handle) {
   RequestWait wait(mount_.requests, request);
   const Status flushed = co_await mount_.client.flush(mount_.node_of(id), wait.context().cancel);
-  mount_.fail(request, flushed == Status::ok ? mount_.client.errors().take_for_sync({id, handle}) : flushed);
+  const Status status = flushed == Status::ok ? mount_.client.errors().take_for_sync({id, handle}) : flushed;
+  // Samba's streams_xattr drops this error and never responds. The process serves one client, which is disconnected.
+  if (status != Status::ok && mount_.smb && thread_of(request) > 1) ::kill(thread_of(request), SIGTERM);
+  mount_.fail(request, status);
 }
 
 Task<void> DataHandlers::test_lock(fuse_req_t request, fuse_ino_t id, file::Lock lock) {

@@ -92,6 +92,7 @@ Task<Result<void>> MountState::begin() {
   if (status == file::Status::ok) {
     client.start();
     requests.spawn(&MountState::watch_pages, this);
+    if (smb && write_back) requests.spawn(&MountState::watch_free_space, this);
     co_return Result<void>{};
   }
   if (status == file::Status::no_space) co_return Error(Errc::too_large, "the file system has too many mounts");
@@ -111,6 +112,17 @@ Task<void> MountState::watch_pages() {
       co_await cache.check(inode, {*reply.file.after, asked}, client.is_leased({inode}, *reply.file.after, {}));
     }
   }
+}
+
+Task<void> MountState::watch_free_space() {
+  // For the buffers of this mount and of others.
+  constexpr int64_t kReserveBytes = 4 * file::WriteBuffer::kMaxBytes;
+  const CancelToken cancel = requests.token();
+  do {
+    const file::Reply reply =
+        co_await files.call({.file_system = file_system, .operation = file::op::Describe()}, {.cancel = cancel});
+    bufferable_bytes = static_cast<int64_t>(reply.usage.available_bytes) - kReserveBytes;
+  } while (co_await files.loop().sleep(seconds(1), cancel));
 }
 
 Task<void> MountState::end() {

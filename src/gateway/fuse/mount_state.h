@@ -74,12 +74,16 @@ struct MountState {
   UnbufferedWrites unbuffered{files.loop(), pool, client, cache, requests};
   RetryingThreads retrying{files.loop()};
   LockOwners lock_owners;
+  // What may be buffered until the next look at the free space.
+  int64_t bufferable_bytes = smb ? 0 : INT64_MAX;
 
  private:
   void on_expiry();
   // Gets the leases of open files back, and brings their pages and sizes up to date. read() asks the mount first. A
   // mapping doesn't, and from Linux 6.5 on neither do splice() and sendfile().
   Task<void> watch_pages();
+  // Samba can't report a failed fsync(), so near a full quota or pool the write itself must fail.
+  Task<void> watch_free_space();
 };
 
 }  // namespace cairn::fuse
