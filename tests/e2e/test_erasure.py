@@ -122,6 +122,7 @@ class SixDisks(unittest.TestCase):
             old = s3.get("data", "secret", secret, query=[("versionId", first)])
             self.assertEqual((old.body, old.headers["x-amz-object-lock-legal-hold"]), (body, "ON"))
 
+        self.assertEqual(node.answer("bucket", "convert", "data", "--wait")["conversion"]["moved_versions"], 0)
         self.assertEqual(node.answer("pool", "create", "wide", "--erasure", "4+2")["erasure"]["index_pool"],
                          "wide.index")
         self.assertIn("no bucket uses it yet", node.cli("pool", "create", "narrow", "--erasure", "2+1").stdout)

@@ -180,8 +180,10 @@ Task<Result<BucketPtr>> Buckets::change(std::string name, ObjectStore::BucketEdi
     commit.put(keys::config(ref.id), std::move(config_bytes));
     commit.put(keys::bucket_state(ref.id), state->bytes);
     if (converts) {
-      commit.put(keys::space_prefix(keys::kBucketConversions, ref.id),
-                 ConversionRecord{.bucket = ref.id, .name = name, .unique = Id128::random(core_.loop.rng())}.encode());
+      ConversionRecord conversion{.bucket = ref.id, .name = name, .unique = Id128::random(core_.loop.rng())};
+      // With one pool nothing can move, and the Converter does not look.
+      conversion.progress.finished = core_.client.map().pools.size() <= 1;
+      commit.put(keys::space_prefix(keys::kBucketConversions, ref.id), conversion.encode());
     }
     if (stored.config.replication.scan != ref.config().replication.scan) {
       commit.put(keys::space_prefix(keys::kReplicationScans, ref.id),
