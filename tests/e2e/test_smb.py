@@ -7,6 +7,7 @@ import pathlib
 import re
 import signal
 import socket
+import struct
 import sys
 import time
 import unittest
@@ -96,8 +97,13 @@ class Shares(files.FileTest, smb.Assertions):
         client.flush(handles["flushed"])
         client.close(handles["closed"])
         self.assertEqual(self.nfs.read(self.nfs.lookup(self.root, "read"), 0, 5000), data)
+        client.close(client.open("hidden"))
+        hidden = client.open("hidden", smb.READ_ATTRIBUTES | smb.WRITE_ATTRIBUTES)
+        client.set_info(hidden, 4, struct.pack("<32xI4x", 0x22))  # FileBasicInformation
+        client.close(hidden)
         self.crash()
         self.settle()
+        self.assertRegex(self.client("ls hidden"), r"hidden +AH ")
         client = self.session()
         for name in handles:
             self.assertEqual(client.read(client.open(name), 0, 5000), data, name)

@@ -153,7 +153,9 @@ std::optional<Reply> CachingClient::answer_xattr(const Request& request) {
       set->must_be_new)
     return std::nullopt;
   const LeasedFile* file = find(request.node, kWriteLease);
-  if (file == nullptr || !buffer_.add_xattr(request, file->attributes)) return std::nullopt;
+  // For a handle that only sets attributes Samba opens nothing, so no close would flush them.
+  if (file == nullptr || context_.session.open_count(file->inode) == 0 || !buffer_.add_xattr(request, file->attributes))
+    return std::nullopt;
   return Reply{.node = request.node, .file = {.after = file->attributes}};
 }
 
