@@ -95,7 +95,7 @@ class FileCopyTest(files.FileTest):
             expected = describe(root / ".snapshots/s")
             used = self.usage()
             (root / "a/b/c/large").write_bytes(b"later")
-        whole, stepped, raced, repeated = (self.new_destination(suffix) for suffix in ("whole", "stepped", "raced", "repeated"))
+        whole, stepped, raced, repeated = map(self.new_destination, ("whole", "stepped", "raced", "repeated"))
         while not self.part(whole)["complete"]:
             pass
 
