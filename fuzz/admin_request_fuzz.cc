@@ -31,7 +31,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     ASSERT(!page->take("other"));
     (void)page->has_labels({{"a", "b"}});
     const size_t taken = size_t{page->take("k8s-a")} + size_t{page->take("k8s-b")};
-    ASSERT(page->answer("volumes", {}).value("total", taken) >= taken);
+    ASSERT(page->answer("volumes").value("total", taken) >= taken);
   }
   if (const auto body = nlohmann::json::parse(text, nullptr, false); body.is_object()) {
     if (const auto labels = revise_labels({}, body)) ASSERT(revise_labels(*labels, body).value() == *labels);
