@@ -40,6 +40,11 @@ class Swift(suite.NodeTest):
         return suite.run([suite.need("rclone"), "--config", config, "--retries", "1", "--low-level-retries", "1",
                           *arguments], env=self.client_env()).stdout
 
+    def test_the_storage_url_has_the_scheme_that_the_first_of_several_proxies_saw(self):
+        granted = swift.authenticate(self.node, "ann", self.ann.access_key, self.ann.secret_key,
+                                     {"X-Forwarded-Proto": "https, http"})
+        self.assertEqual(granted.headers["X-Storage-Url"], f"https://{self.node.endpoint()}/v1/AUTH_ann")
+
     def test_swift_cli_with_large_objects(self):
         data = payload.make("large", 2 * MIB + 5)
         for kind in ("static", "dynamic"):

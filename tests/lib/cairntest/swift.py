@@ -45,10 +45,10 @@ class Client:
         return [entry["name"] for entry in self.listing(container)]
 
 
-def authenticate(node, user, access_key, secret_key):
+def authenticate(node, user, access_key, secret_key, more_headers=None):
     """The response of authentication v1.0."""
     headers = {"Host": node.endpoint(), "Connection": "close", "X-Auth-User": f"{user}:{access_key}",
-               "X-Auth-Key": secret_key}
+               "X-Auth-Key": secret_key, **(more_headers or {})}
     return s3.Client(node.endpoint(), "", "").send("GET", "/auth/v1.0", headers)
 
 

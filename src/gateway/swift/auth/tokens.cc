@@ -5,6 +5,7 @@
 #include "base/decimal.h"
 #include "base/hex.h"
 #include "base/sha256.h"
+#include "gateway/http/scheme.h"
 #include "gateway/swift/objects/attributes.h"
 #include "object/credential_epoch.h"
 
@@ -62,11 +63,8 @@ Answer issue_token(Call& call) {
   call.response.set_header("X-Auth-Token", token);
   call.response.set_header("X-Storage-Token", token);
   call.response.set_header("X-Auth-Token-Expires", std::to_string(kTokenSeconds));
-  // Behind a proxy that ends TLS. Whoever forges the header misleads only themselves.
-  const bool https = call.request.is_tls() || headers.value("x-forwarded-proto") == "https";
-  call.response.set_header("X-Storage-Url",
-                           fmt::format("{}://{}/v1/{}{}", https ? "https" : "http", call.request.host(), kAccountPrefix,
-                                       s3::uri_encode(key->user, false)));
+  call.response.set_header("X-Storage-Url", fmt::format("{}/v1/{}{}", http::origin_of(call.request), kAccountPrefix,
+                                                        s3::uri_encode(key->user, false)));
   call.response.set_header("Cache-Control", "no-store");
   co_return co_await send(call, 200);
 }
