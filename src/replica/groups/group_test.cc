@@ -303,9 +303,10 @@ TEST_F(GroupTest, AStoreThatFailsStopsTheGroupWithAReason) {
     return operation == kv::MemoryStore::Operation::write ? Errc::io_error : Errc::ok;
   });
   EXPECT_EQ(set("key", "value").code(), Errc::io_error);
-  EXPECT_EQ(set("key", "value").code(), Errc::io_error);
+  EXPECT_EQ(set("key", "value").code(), Errc::device_fenced);
   const auto read_behind = loop.run(&Group::kv_get, group.get(), std::string("key"), CancelToken());
-  EXPECT_EQ(read_behind.code(), Errc::io_error) << "what was committed may be missing from it";
+  EXPECT_EQ(read_behind.code(), Errc::device_fenced) << "what was committed may be missing from it";
+  EXPECT_EQ(read(chunk_numbered(1)).code(), Errc::device_fenced) << "io_error would mean that the chunk is lost";
   rig.store().set_fault_hook({});
   // It is in the log: the next start applies it.
   stop();
