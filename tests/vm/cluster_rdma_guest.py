@@ -107,6 +107,7 @@ def count_small_writes(members):
         before = sum(map(counters, members), collections.Counter())
         for number in range(writes):
             host.write(number * 4096, os.urandom(4096))
+            time.sleep(0.01)  # Quicker writes reach the third replica in batches, which are large enough for READs.
         grown = sum(map(counters, members), collections.Counter()) - before
     sends, reads, calls = (grown[f"srpc_{name}_total"] for name in ("rdma_sends", "rdma_reads", "server_calls"))
     say(f"{writes} writes of 4 KiB: {calls:.0f} calls, {sends:.0f} SENDs, {reads:.0f} READs")
