@@ -189,13 +189,21 @@ GroupStatus Group::status() const {
   return status;
 }
 
+namespace {
+
+// Readers take io_error for lost data, but a restart applies a stopped log again.
+Error read_error_of_log(Error error) {
+  if (error.code() == Errc::io_error) return {Errc::device_fenced, error.message()};
+  return error;
+}
+
+}  // namespace
+
 Task<Result<void>> Group::before_read(CancelToken cancel) {
   CO_TRY(open_for_calls());
   if (log_->may_read()) co_return Result<void>{};
   Result<void> confirmed = co_await log_->read_barrier(cancel);
-  // Readers take io_error for lost data, but a restart applies the log again.
-  if (confirmed.code() == Errc::io_error) confirmed = Error(Errc::device_fenced, confirmed.error().message());
-  if (!confirmed) co_return refusal(std::move(confirmed).error());
+  if (!confirmed) co_return refusal(read_error_of_log(std::move(confirmed).error()));
   co_return Result<void>{};
 }
 
