@@ -14,6 +14,16 @@ constexpr Duration kStallRetryGap = seconds(5);
 
 Error too_large() { return Error(Errc::too_large, "the allocation is too large for the arena (raise memory.arena)"); }
 
+// A reserve promises bytes, and not that they are contiguous. Who needs one large block of it may wait for the holders
+// of any purpose, and they for those behind him, so he lets them pass.
+bool holds_up_others(const auto* waiter, Purpose purpose) {
+  return purpose == Purpose::client || !waiter->shape.one_block || waiter->size <= kPage;
+}
+
+bool is_held_up(const auto& waiters, Purpose purpose) {
+  return std::ranges::any_of(waiters, [purpose](const auto* waiter) { return holds_up_others(waiter, purpose); });
+}
+
 }  // namespace
 
 void Buf::forget_sums() const {
@@ -226,11 +236,18 @@ bool Pool::try_take_reclaiming(size_t size, Purpose purpose, Shape shape, BufCha
 
 // All that fit, at once: at one for each round of the reactor, newcomers would keep the queue from ever ending.
 void Pool::serve(Purpose purpose) {
-  for (auto& waiters = queue(purpose); !waiters.empty(); waiters.pop_front()) {
-    Waiter& waiter = *waiters.front();
-    if (!try_take_reclaiming(waiter.size, purpose, waiter.shape, waiter.out)) return;
-    stalls_[static_cast<size_t>(purpose)] = {.since = loop_.now()};
-    waiter.woken.set();
+  auto& waiters = queue(purpose);
+  for (auto next = waiters.begin(); next != waiters.end();) {
+    Waiter& waiter = **next;
+    if (try_take_reclaiming(waiter.size, purpose, waiter.shape, waiter.out)) {
+      stalls_[static_cast<size_t>(purpose)] = {.since = loop_.now()};
+      waiter.woken.set();
+      next = waiters.erase(next);
+    } else if (holds_up_others(&waiter, purpose)) {
+      return;
+    } else {
+      ++next;
+    }
   }
 }
 
@@ -260,15 +277,13 @@ Task<Result<void>> Pool::wait_and_take(size_t size, Purpose purpose, Shape shape
 
 Result<Buf> Pool::try_alloc(size_t size, Purpose purpose) {
   const size_t class_index = class_of(size);
+  if (is_held_up(queue(purpose), purpose)) return Errc::busy;
   // Mostly there is a block, and nobody to ask for it.
-  if (queue(purpose).empty() && free_bytes_ >= kClassBytes[class_index] + kept_from(purpose)) {
+  if (free_bytes_ >= kClassBytes[class_index] + kept_from(purpose)) {
     if (Block* block = take(class_index)) return Buf(block, 0, static_cast<uint32_t>(size));
   }
   BufChain chain;
-  // Those who wait go first.
-  if (!queue(purpose).empty() || !try_take_reclaiming(size, purpose, {.one_block = true}, chain)) {
-    return Errc::busy;
-  }
+  if (!try_take_reclaiming(size, purpose, {.one_block = true}, chain)) return Errc::busy;
   return chain.slices().front();
 }
 
@@ -283,7 +298,7 @@ Task<Result<Buf>> Pool::alloc(size_t size, Purpose purpose, CancelToken token) {
 BufChain Pool::try_alloc_blocks(size_t size, size_t largest, Purpose purpose) {
   BufChain chain;
   const Shape shape{.largest = largest};
-  if (size > 0 && can_ever_give(size, purpose, shape) && queue(purpose).empty()) {
+  if (size > 0 && can_ever_give(size, purpose, shape) && !is_held_up(queue(purpose), purpose)) {
     (void)try_take_reclaiming(size, purpose, shape, chain);
   }
   return chain;

@@ -181,6 +181,36 @@ TEST_F(PurposesTest, NobodyStandsBehindThoseWhoWaitForHim) {
   EXPECT_EQ(served, "ric");
 }
 
+// The scrub waited for a window of 1 MiB, the journal behind it, and the writes that held the pages for the journal.
+TEST_F(PurposesTest, WhoWaitsForOneLargeBlockHoldsUpNobodyWhoNeedsOnlyBytes) {
+  for (const Purpose purpose : {Purpose::request, Purpose::internal}) {
+    std::vector<Buf> held;
+    while (auto buf = pool.try_alloc(kPage, Purpose::internal)) held.push_back(*std::move(buf));
+    std::erase_if(held, [](const Buf& page) { return reinterpret_cast<uintptr_t>(page.data()) % kMiB != 0; });
+    Scope scope(loop);
+    const auto take_block = +[](Pool* p, Purpose why) -> Task<void> { EXPECT_TRUE(co_await p->alloc(kMiB, why)); };
+    scope.spawn(take_block, &pool, purpose);
+    loop.run_ready_only();
+    EXPECT_EQ(scope.running(), 1U);
+    EXPECT_TRUE(pool.try_alloc(kPage, purpose));
+    EXPECT_EQ(pool.try_alloc_blocks(kMiB, kMaxBlock, purpose).size(), kMiB);
+    // One who has to wait behind it is served first, too.
+    Result<BufChain> rest = loop.run(&Pool::alloc_chain, &pool, kMiB, purpose, CancelToken());
+    const auto take_bytes = +[](Pool* p, Purpose why) -> Task<void> {
+      EXPECT_TRUE(co_await p->alloc_chain(p->free_bytes() + kPage - (why == Purpose::request ? kMiB : 0), why));
+    };
+    scope.spawn(take_bytes, &pool, purpose);
+    loop.run_ready_only();
+    EXPECT_EQ(scope.running(), 2U);
+    rest = BufChain();
+    loop.run_ready_only();
+    EXPECT_EQ(scope.running(), 1U);
+    held.clear();
+    loop.run_ready_only();
+    EXPECT_EQ(scope.running(), 0U);
+  }
+}
+
 TEST_F(ReservedPoolTest, TheLastBlockOfAChainIsSmallerWhereItMustBe) {
   // 3 MiB and 300 KiB would like four blocks of 1 MiB, but half of the last one belongs to the reserve.
   const size_t size = 3 * kMiB + 300 * 1024;
