@@ -117,8 +117,6 @@ class OneNode(CodedTest):
         def pieces():
             yield body[:5 * MIB]
             time.sleep(3)
-            # Other traffic evicts the pages from the cache, from which a scrub would repair them.
-            coded.Objects("data").add(node.s3(), "o", 60).add(node.s3(), "s", 400, 60000).check(node.s3())
             yield body[5 * MIB:6 * MIB]
             node.answer("checkpoint")
             for fragment in (0, MIB):
@@ -126,7 +124,8 @@ class OneNode(CodedTest):
             self.assertEqual(node.cli("check", "scrub").returncode, 1)
             yield body[6 * MIB:]
 
-        node = self.enterContext(coded.Disks(3 if code else 1, 256, {"s3.stall_timeout": "300s"}))
+        # A scrub would repair the pages from the cache.
+        node = self.enterContext(coded.Disks(3 if code else 1, 256, {"s3.stall_timeout": "300s", "engine.cache": "0B"}))
         if code:
             coded.new_bucket(node, code)
         else:

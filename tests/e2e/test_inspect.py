@@ -246,10 +246,15 @@ class AnotherReader(OnADevice):
             self.assertTrue(any(key.startswith(b"o/") and key.endswith(name.encode()) for key in keys), name)
 
     def test_a_torn_tail(self):
-        self.node.kill()
-        shard = self.read().shard(0)
-        before = shard.journal()
-        last = [batch for batch in before.batches if batch.records][-1]
+        for _ in range(5):
+            self.node.kill()
+            shard = self.read().shard(0)
+            before = shard.journal()
+            last = [batch for batch in before.batches if batch.records][-1]
+            if last.at >= shard.superblock.durable:
+                break
+            # A superblock that renewed the write limit has recorded the batch as durable, so it can't be torn.
+            self.setUp()
         # Its header arrived, and nothing of what was written afterwards.
         self.zero(shard.place(last.at) + 64, shard.place(before.end))
         torn = self.compare_journal(shard)
