@@ -110,12 +110,9 @@ class Counters(suite.NodeTest):
     def test_counters_count(self):
         """The other side of the test above: what must copy is counted, so the counter is alive."""
         before = self.node.metric(COPIED)
-        parts = [payload.make("first", 5 * MIB + 1), payload.make("second", 70_000)]
-        self.s3.multipart(self.bucket, "parts", parts)
-        # The second part's bytes move by one when both become one run of data.
-        self.s3.copy(self.bucket, "copy", self.bucket, "parts")
-        self.assertEqual(self.s3.get(self.bucket, "copy").body, b"".join(parts))
-        self.assertGreater(self.node.metric(COPIED), before)
+        # A small object is copied into its record in the index.
+        self.s3.put(self.bucket, "small", payload.make("small", 1000))
+        self.assertGreaterEqual(self.node.metric(COPIED), before + 1000)
 
 
 if __name__ == "__main__":
