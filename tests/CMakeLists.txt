@@ -72,6 +72,8 @@ if(TARGET cairnd)
   set_tests_properties(cluster_faults cluster_suites PROPERTIES TIMEOUT 10800)
   # It starts each archive three times for each write of its migration.
   set_tests_properties(cluster_upgrade PROPERTIES TIMEOUT 10800)
+  # About 650 cases, of which 200 wait 20 s or more for repairs.
+  set_tests_properties(cluster_corruption_sweep PROPERTIES TIMEOUT 10800)
 
   add_test(NAME build_version COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/package/test_version.py)
   set_tests_properties(build_version PROPERTIES LABELS e2e TIMEOUT 300 ENVIRONMENT "${environment}")
