@@ -14,8 +14,8 @@ constexpr Duration kStallRetryGap = seconds(5);
 
 Error too_large() { return Error(Errc::too_large, "the allocation is too large for the arena (raise memory.arena)"); }
 
-// A reserve promises bytes, and not that they are contiguous. Who needs one large block of it may wait for the holders
-// of any purpose, and they for those behind him, so he lets them pass.
+// A reserve guarantees free bytes, but not contiguous ones. The fragments that keep a large block from forming may be
+// held by work that depends on later waiters, such as the journal, so a waiter for such a block must not block them.
 bool holds_up_others(const auto* waiter, Purpose purpose) {
   return purpose == Purpose::client || !waiter->shape.one_block || waiter->size <= kPage;
 }
