@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 """Commands that give up devices and nodes of a coded pool name what they lose, and removed disks give it back."""
 
+import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
 import re
 import sys
+import tempfile
 import time
 import types
 import unittest
@@ -14,7 +17,18 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "lib"))
 from cairntest import coded, suite, swift  # noqa: E402
 from cairntest.cluster import eventually  # noqa: E402
 from cairntest.coded import MIB  # noqa: E402
+from cairntest.counting_disks import CountingDisks  # noqa: E402
+from cairntest.node import bin_folder  # noqa: E402
 from cairntest.s3 import S3Error  # noqa: E402
+
+
+def wipe(node, disks):
+    def draining():
+        return {one["path"] for one in node.answer("device", "list")["devices"] if one["state"] == "draining"}
+
+    for disk in disks:
+        os.unlink(disk)
+    eventually(lambda: draining() >= set(disks), "the wiped disks are draining")
 
 
 class CodedTest(unittest.TestCase):
@@ -139,9 +153,13 @@ class OneNode(CodedTest):
     def test_a_slow_put_with_corrupt_fragments_does_not_replace_the_object(self):
         self.test_a_slow_put_with_corrupt_data_does_not_replace_the_object("2+1")
 
-    def node_with_separate_pool(self, *rule):
+    def node_with_separate_pool(self, *rule, third_disk=None):
         """Pool p has the first three disks, and everything else is on the others."""
-        node = self.enterContext(coded.Disks(6, 256))
+        node = coded.Disks(6, 256)
+        if third_disk:
+            node.disks[2] = third_disk
+            node.settings["device.path"] = ",".join(node.disks)
+        self.enterContext(node)
         for number, disk in enumerate(node.disks):
             node.answer("device", "set", disk, "--class", "aa" if number < 3 else "bb")
         node.answer("pool", "set", "default", "--replicas", "3", "--failure-domain", "device", "--class", "bb")
@@ -200,14 +218,6 @@ class OneNode(CodedTest):
             query = [("partNumber", "1"), ("uploadId", upload)]
             return upload, [(1, node.s3().ok("PUT", "data", "big", query=query, body=body).etag)]
 
-        def wipe(disks):
-            def draining():
-                return {one["path"] for one in node.answer("device", "list")["devices"] if one["state"] == "draining"}
-
-            for disk in disks:
-                os.unlink(disk)
-            eventually(lambda: draining() >= set(disks), "the wiped disks are draining")
-
         node, body = self.node_with_separate_pool(*rule), os.urandom(2 * MIB)
         user = swift.User(node, "owner")
         user.ok("PUT", "box")
@@ -216,14 +226,14 @@ class OneNode(CodedTest):
             node.answer("bucket", "convert", bucket["name"], "--pool", "p", "--wait")
         user.ok("PUT", "box/segment", body=body)
         first, second = begin(), begin()
-        wipe(node.disks[:wiped - 1])
+        wipe(node, node.disks[:wiped - 1])
         self.assertEqual(node.s3().complete("data", "big", *first).status, 200)
         self.assertEqual(put_manifest(), 201)
         for key in ("source", "deleted"):
             node.s3().put("data", key, body)
         node.s3().ok("DELETE", "data", "deleted")
         node.s3().put("data", "big", b"intact")
-        wipe(node.disks[wiped - 1:wiped])
+        wipe(node, node.disks[wiped - 1:wiped])
         self.assertRegex(node.cli("device", "drain", node.disks[0], "--stop").stderr, "wiped.*can't be stopped")
         self.assertEqual(node.s3().request("PUT", "data", "big", body=body).status, 503)
         self.assertRaisesRegex(S3Error, "ServiceUnavailable", node.s3().complete, "data", "big", *second)
@@ -232,6 +242,18 @@ class OneNode(CodedTest):
 
     def test_uploads_do_not_count_wiped_replicas(self):
         self.test_uploads_do_not_count_wiped_fragments(("--replicas", "3", "--failure-domain", "device"), 3)
+
+    def test_a_put_waits_for_the_only_replica_that_is_not_wiped(self):
+        scratch = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        slow = self.enterContext(contextlib.closing(CountingDisks(bin_folder(), scratch, 1, 256 * MIB)))
+        node = self.node_with_separate_pool("--replicas", "3", "--failure-domain", "device", third_disk=slow.paths[0])
+        node.answer("bucket", "create", "data", "--pool", "p")
+        wipe(node, node.disks[:2])
+        with concurrent.futures.ThreadPoolExecutor() as threads, slow.hung():
+            put = threads.submit(node.s3().request, "PUT", "data", "big", body=os.urandom(8 * MIB))
+            time.sleep(2)
+            self.assertFalse(put.done())
+        self.assertEqual(put.result().status, 200)
 
     def test_a_conversion_waits_for_the_drain_of_a_wiped_disk(self):
         node = self.enterContext(coded.Disks(3, 256))

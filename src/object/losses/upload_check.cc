@@ -99,9 +99,11 @@ class WipedHolderCheck {
     return {.deadline = base_.loop.now() + timeout, .cancel = context_.cancel};
   }
 
-  // Waits briefly for the replica to have the same map, and to apply entry `applied`.
+  // Waits briefly for the replica to have the same map and to be filled. It gets longer to apply entry `applied`, since
+  // writes are acknowledged without the slowest replica.
   Task<std::optional<Status>> probe(engine::GroupId group, control::ReplicaEntry place, uint64_t applied) {
-    Backoff backoff(base_.loop, {kProbePause}, base_.loop.now() + kProbeTime, context_.cancel);
+    const Time began = base_.loop.now();
+    Backoff backoff(base_.loop, {kProbePause}, began + kStripeCheckTimeout, context_.cancel);
     do {
       srpc::Message<replica::methods::AuditRequest> request;
       request.meta.group = group.value;
@@ -113,7 +115,8 @@ class WipedHolderCheck {
       const auto reply = co_await fragments().storage().call_place<replica::methods::AuditChunks>(
           place, std::move(request), within(seconds(1)));
       if (reply && reply->meta.applied >= applied) co_return reply->meta;
-      if (reply.code() == Errc::timed_out || reply.code() == Errc::closed) break;
+      const bool is_behind = reply && reply->meta.applied > 0;
+      if (reply.code() == Errc::closed || (!is_behind && base_.loop.now() >= began + kProbeTime)) break;
     } while (co_await backoff.wait());
     co_return std::nullopt;
   }
