@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 #include <set>
+#include <span>
 
 #include "base/log.h"
 #include "block/layers/pool_groups.h"
@@ -279,7 +280,6 @@ Task<Result<bool>> LayerCleaner::hand_down(LayerId layer, CancelToken token) {
 }
 
 Task<Result<void>> LayerCleaner::delete_chunk(engine::ChunkId chunk, uint64_t loss, CancelToken token) {
-  if (yields_) CO_TRY(co_await client_.await_turn(client::Client::kDeleteBytes, token));
   CO_TRY(check_single_catalog(client_.map()));
   // That may have undone the chunk's clones, or the backup.
   if (backup_.is_outdated() || client::last_loss(client_, client_.group_of_chunk(chunk)) > loss)
@@ -311,8 +311,17 @@ Task<Result<void>> LayerCleaner::delete_in_group(engine::GroupId group, Deletion
     if (!taken) co_return Error(Errc::busy, "can't back up the volume catalog: " + taken.error().to_string());
     CO_TRY(co_await backup_.write(deletion->backup, group, call(token)));
   }
-  co_return co_await walker_.for_each_chunk(
-      std::move(chunks), [&](engine::ChunkId chunk) { return delete_chunk(chunk, deletion->loss, token); });
+  const auto visit = [&](engine::ChunkId chunk) { return delete_chunk(chunk, deletion->loss, token); };
+  if (!yields_) co_return co_await walker_.for_each_chunk(std::move(chunks), visit);
+  // With a turn each, the deletes would not share commits.
+  constexpr uint64_t kCost = client::Client::kDeleteBytes;
+  for (std::span<const engine::ChunkId> left = chunks; !left.empty();) {
+    const auto piece = left.first(std::min<size_t>(left.size(), client_.background_piece_bytes() / kCost));
+    left = left.subspan(piece.size());
+    CO_TRY(co_await client_.await_turn(piece.size() * kCost, token));
+    CO_TRY(co_await walker_.for_each_chunk(std::vector(piece.begin(), piece.end()), visit));
+  }
+  co_return Result<void>{};
 }
 
 Task<Result<void>> LayerCleaner::take_backup_once(Deletion* deletion, CancelToken token) {

@@ -265,9 +265,7 @@ Task<Result<void>> Worker::sweep_history() {
 }
 
 // A survivor only leaves the queue. The check for orphans deletes it once no file needs it.
-Task<void> Worker::delete_chunk(Id128 chunk, bool yields, Result<void>* result) {
-  if (yields) *result = co_await context_.client.await_turn(client::Client::kDeleteBytes, context_.cancel);
-  if (!*result) co_return;
+Task<void> Worker::delete_chunk(Id128 chunk, Result<void>* result) {
   const Result<bool> survives = co_await survivors_.is_survivor(chunk);
   if (!survives) {
     *result = survives.error();
@@ -304,14 +302,16 @@ Task<Result<void>> Worker::delete_scheduled(std::string begin, std::string end) 
     co_await await_copies();
     co_await probe_groups(page);
     std::vector<Result<void>> deleted(page.items.size());
-    // Clients that delete faster than the scheduler admits would fill the pool.
-    const bool yields = !page.more;
     Scope deletes(context_.loop);
-    for (size_t i = 0; i < deleted.size(); ++i) {
-      deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(page.items[i].key), yields, &deleted[i]);
-      if (deletes.running() == kDeletesAtOnce) co_await deletes.join();
+    for (size_t i = 0; i < deleted.size();) {
+      const size_t batch = std::min(kDeletesAtOnce, deleted.size() - i);
+      // Clients that delete faster than the scheduler admits would fill the pool.
+      if (!page.more)
+        CO_TRY(co_await context_.client.await_turn(batch * client::Client::kDeleteBytes, context_.cancel));
+      for (const size_t last = i + batch; i < last; ++i)
+        deletes.spawn(&Worker::delete_chunk, this, keys::trailing_id(page.items[i].key), &deleted[i]);
+      co_await deletes.join();
     }
-    co_await deletes.join();
     CO_TRY(co_await context_.transact([&](Transaction& transaction) {
       for (size_t i = 0; i < deleted.size(); ++i) {
         if (deleted[i]) transaction.erase(page.items[i].key);

@@ -35,7 +35,7 @@ class Worker {
   Task<Result<void>> delete_scheduled(std::string begin, std::string end);
   Task<void> await_copies();
   Task<void> probe_groups(const kv::ScanResult& queued);
-  Task<void> delete_chunk(Id128 chunk, bool yields, Result<void>* result);
+  Task<void> delete_chunk(Id128 chunk, Result<void>* result);
   Task<Result<void>> purge();
 
   // Gives each stored record of a range to `step`, a page in each transaction.
