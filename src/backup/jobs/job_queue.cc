@@ -257,7 +257,9 @@ Task<Result<void>> JobQueue::attempt_with_retries(JobRun& run) {
   }
   const Tuning& tuning = state_.tuning;
   Time give_up_at;
-  uint64_t repeated_bytes = 0;  // A verification starts over, so reading the same again is no progress.
+  // Only backups and restores have checkpoints. The others start over, and reading the same again is no progress.
+  const bool starts_over = job.as<BackupRequest>() == nullptr && !job.restores();
+  uint64_t repeated_bytes = 0;
   for (int retries = 0;; ++retries) {
     const uint64_t transferred_bytes = job.progress.transferred_bytes;
     auto result = co_await std::visit([&run](const auto& request) { return run_job(run, request); }, job.request.what);
@@ -266,7 +268,7 @@ Task<Result<void>> JobQueue::attempt_with_retries(JobRun& run) {
     if (run.unreachable && job.attempts == 1) co_return result;
     const uint64_t moved_bytes = job.progress.transferred_bytes - transferred_bytes;
     const bool progressed = moved_bytes >= repeated_bytes + tuning.checkpoint_bytes;
-    if (job.as<VerifyRequest>() != nullptr) repeated_bytes = std::max(repeated_bytes, moved_bytes);
+    if (starts_over) repeated_bytes = std::max(repeated_bytes, moved_bytes);
     if (retries == 0 || progressed) give_up_at = state_.loop.now() + tuning.retry_timeout;
     const Time next = state_.loop.now() + tuning.tick * (int64_t{1} << std::min(retries, 4));
     if (next > give_up_at || retries == kJobRetries) co_return result;
