@@ -26,6 +26,12 @@ bool is_bulk_insert(const kv::Batch& batch) {
   return bytes > kBookkeepingBytes;
 }
 
+// Callers take io_error for the loss of what they asked for. When a whole group is down, a restart may bring it back.
+Error error_of_stopped_group(Error error) {
+  if (error.code() == Errc::io_error) return {Errc::device_fenced, error.message()};
+  return error;
+}
+
 }  // namespace
 
 Group::Group(Context context, engine::GroupId id)
@@ -118,7 +124,7 @@ Task<void> Group::quiet() {
 
 Result<void> Group::open_for_calls() const {
   if (closing_) return Error(Errc::unavailable, "the node is stopping");
-  if (failed_) return refusal(*failed_);
+  if (failed_) return refusal(error_of_stopped_group(*failed_));
   return {};
 }
 
@@ -162,7 +168,7 @@ Result<void> Group::serving() const {
   TRY(open_for_calls());
   if (frozen_) return Error(Errc::unavailable, "the group is moving to another shard; try again");
   if (!log_->leads()) {
-    if (Result<void> health = log_->health(); !health) return refusal(health.error());
+    if (Result<void> health = log_->health(); !health) return refusal(error_of_stopped_group(health.error()));
     return Error(Errc::unavailable, "this replica is not the group's leader");
   }
   return {};
@@ -189,21 +195,11 @@ GroupStatus Group::status() const {
   return status;
 }
 
-namespace {
-
-// Readers take io_error for lost data, but a restart applies a stopped log again.
-Error read_error_of_log(Error error) {
-  if (error.code() == Errc::io_error) return {Errc::device_fenced, error.message()};
-  return error;
-}
-
-}  // namespace
-
 Task<Result<void>> Group::before_read(CancelToken cancel) {
   CO_TRY(open_for_calls());
   if (log_->may_read()) co_return Result<void>{};
   Result<void> confirmed = co_await log_->read_barrier(cancel);
-  if (!confirmed) co_return refusal(read_error_of_log(std::move(confirmed).error()));
+  if (!confirmed) co_return refusal(error_of_stopped_group(std::move(confirmed).error()));
   co_return Result<void>{};
 }
 

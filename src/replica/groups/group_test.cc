@@ -27,8 +27,11 @@ struct GroupTest : ::testing::Test {
     pool = std::make_unique<mem::Pool>(loop, *registry, arena.memory(), 8 * kMiB);
     metrics = std::make_unique<GroupMetrics>(*registry);
     rig.start(*pool, *registry);
-    group = loop.run(&Group::open, Group::Context{loop, *metrics, rig.shard(), rig.store()}, id);
+    open(id);
     rig.shard().forget_recovered();
+  }
+  void open(GroupId id) {
+    group = loop.run(&Group::open, Group::Context{loop, *metrics, rig.shard(), rig.store()}, id);
   }
   void stop() {
     loop.run(&Group::close, group.get());
@@ -295,6 +298,20 @@ TEST_F(GroupTest, ClosingWaitsForWhatIsUnderWay) {
   loop.run(&Group::close, group.get());
   EXPECT_TRUE(done);
   EXPECT_EQ(set("key", "value").code(), Errc::unavailable);
+}
+
+TEST_F(GroupTest, AGroupThatFailsToOpenReportsNoLoss) {
+  start();
+  ASSERT_TRUE(write(chunk_numbered(1), 4096, 'a'));
+  loop.run(&Group::close, group.get());
+  rig.store().set_fault_hook([](kv::MemoryStore::Operation) { return Errc::io_error; });
+  open(GroupId(3));
+  rig.store().set_fault_hook({});
+  EXPECT_EQ(group->status().health.code(), Errc::io_error);
+  EXPECT_EQ(read(chunk_numbered(1)).code(), Errc::device_fenced);
+  stop();
+  start();
+  EXPECT_EQ(*read(chunk_numbered(1)), std::string(4096, 'a'));
 }
 
 TEST_F(GroupTest, AStoreThatFailsStopsTheGroupWithAReason) {
