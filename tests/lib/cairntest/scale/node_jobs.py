@@ -58,7 +58,7 @@ def connections(rig: Rig) -> Iterator[Count]:
             return sum(len(suite.run(["ss", "-Htn", "state", "established", "src", node.endpoint("srpc")])
                            .stdout.splitlines()) for node in cluster.nodes)
 
-    few, many = count(4), count(8)
-    yield Count("connections, 3 nodes of 8 reactors", "sockets", many, 500)
-    yield Count("connections, 8 against 4 reactors", "times", many / few, 2.5)
-    yield Count("connections, 16 against 8 reactors", "times", count(16) / many, 2.5)
+    # Each of the 6 ways between the nodes has up to 6 for a reactor number: 3 kinds of traffic, direct and relayed.
+    # Managers add a few. They are opened on demand, so the ratio of two counts depends on the placement.
+    for reactors in (4, 8, 16):
+        yield Count(f"connections, 3 nodes of {reactors} reactors", "sockets", count(reactors), 45 * reactors)
