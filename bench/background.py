@@ -39,7 +39,7 @@ class Side:
         clusters.eventually(lambda: self.node.health()["settled"], "the cluster has settled")
 
     def p99_us(self, seconds: float) -> float:
-        return self.cairn.run("write", 4 * KIB, 1, seconds / (10 if self.cairn.ctx.quick else 1))["p99_us"]
+        return self.cairn.run("write", 4 * KIB, 1, seconds)["p99_us"]
 
     def beside(self, work: Callable[[], object]) -> float:
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -48,10 +48,19 @@ class Side:
             work()
             return client.result()
 
-    def beside_rebuild(self) -> float:
+    def find_follower(self) -> Any:
+        """Of the volume: its journal grows with the client's writes."""
         leader = self.cairn.preferred_path(1)
-        follower = min((node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader),
-                       key=lambda node: float(node.metric("engine_space_bytes", state="free")))
+        others = [node for node in self.cairn.cluster.nodes if node.endpoint("nvmf") != leader]
+
+        def journaled(node: Any) -> float:
+            return float(node.metric("engine_written_bytes_total", kind="journal"))
+        before = {node.id: journaled(node) for node in others}
+        self.p99_us(0.2)
+        return max(others, key=lambda node: journaled(node) - before[node.id])
+
+    def beside_rebuild(self) -> float:
+        follower = self.find_follower()
         before = self.fetched()
         found = self.beside(lambda: self.node.answer("node", "drain", follower.id))
         if self.fetched() - before < self.cairn.span_mib * MIB:
