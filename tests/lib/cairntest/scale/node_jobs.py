@@ -58,7 +58,7 @@ def connections(rig: Rig) -> Iterator[Count]:
             return sum(len(suite.run(["ss", "-Htn", "state", "established", "src", node.endpoint("srpc")])
                            .stdout.splitlines()) for node in cluster.nodes)
 
-    # Each of the 6 ways between the nodes has up to 6 for a reactor number: 3 kinds of traffic, direct and relayed.
-    # Managers add a few. They are opened on demand, so the ratio of two counts depends on the placement.
+    # Up to 36 for each reactor: 6 ordered pairs of nodes, 3 kinds of traffic, direct and relayed. Managers add a few.
+    # Connections are opened on demand, so the ratio of two counts would vary with the placement.
     for reactors in (4, 8, 16):
         yield Count(f"connections, 3 nodes of {reactors} reactors", "sockets", count(reactors), 45 * reactors)
